@@ -21,9 +21,9 @@
 use std::sync::Arc;
 
 use crate::check::Named;
-use crate::definitions::sampled::Sample;
 use crate::definitions::view::model::{self, Properties};
 use crate::definitions::view::{Observable, Reading};
+use crate::definitions::world::walks::Sample;
 use crate::definitions::{broadcast, catalog, causal, counter, pullsync};
 use crate::registry::Precompiled;
 
@@ -47,7 +47,7 @@ pub fn counter() -> Invariants<Counter> {
 /// In the search, two of three nodes broadcast one message each, and the network can lose one packet.
 #[inline]
 pub fn causal() -> Invariants<Causal> {
-    Invariants::new(|added| named(causal::node::observed(), causal::walks::model(), added))
+    Invariants::new(|added| named(causal::node::observed(), causal::world::model(), added))
 }
 
 /// Returns the models of pullsync nodes, without any property.
@@ -55,7 +55,7 @@ pub fn causal() -> Invariants<Causal> {
 /// In the search, `b` pulls from `a`, which uploads two chunks and deletes one, with one crash that may lose the disk.
 #[inline]
 pub fn pullsync() -> Invariants<Pullsync> {
-    Invariants::new(|added| named(pullsync::chain::observed(), pullsync::walks::model(), added))
+    Invariants::new(|added| named(pullsync::chain::observed(), pullsync::world::model(), added))
 }
 
 /// Returns the models of catalog nodes, without any property.

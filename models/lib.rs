@@ -16,7 +16,7 @@ pub use concord_checker::*;
 pub use concord_scale as scale;
 
 use concord_model_definitions as definitions;
-use definitions::sampled::Sample;
+use definitions::world::walks::Sample;
 use registry::{NotExpressible, Precompiled, Subject, System};
 
 /// Every system, in the order of reports.
@@ -44,9 +44,9 @@ pub fn walks(system: &System) -> Option<check::Named> {
     Some(match system.name {
         "broadcast" => sampled(definitions::broadcast::walks::model()),
         "catalog" => sampled(definitions::catalog::walks::model()),
-        "causal" => sampled(definitions::causal::walks::model()),
+        "causal" => sampled(definitions::causal::world::model()),
         "counter" => sampled(definitions::counter::walks::model()),
-        "pullsync" => sampled(definitions::pullsync::walks::model()),
+        "pullsync" => sampled(definitions::pullsync::world::model()),
         _ => return None,
     })
 }
@@ -63,6 +63,16 @@ fn checking<M: checker::Checkable>(
     let named = models.into_iter().map(check::Named::from);
     named
         .map(|model| model.with_summary(summary).into())
+        .collect()
+}
+
+/// Registers the presets of a world, each with its own summary.
+fn presets<M: checker::Checkable>(
+    presets: impl IntoIterator<Item = (&'static str, Precompiled<M>)>,
+) -> Vec<Box<dyn Subject>> {
+    let presets = presets.into_iter();
+    presets
+        .flat_map(|(summary, model)| checking(summary, [model]))
         .collect()
 }
 

@@ -1,7 +1,7 @@
 //! The registry entry of pullsync.
 
 use concord_model_definitions::pullsync::{
-    damage, intervals, large_intervals, stream, walks, wire,
+    damage, intervals, large_intervals, stream, wire, world,
 };
 use concord_model_definitions::replay;
 
@@ -25,7 +25,7 @@ const CORE: &str = "Checks the current core, `pullsync::Node` or a part of it, w
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
         checking(CORE, chain::models()),
-        checking(CORE, [walks::bins::model()]),
+        checking(CORE, [world::bins::model()]),
         checking(CORE, [damage::model()]),
         checking(CORE, [stream::model()]),
         checking(CORE, [intervals::model()]),

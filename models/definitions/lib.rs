@@ -28,12 +28,12 @@ mod protobuf;
 pub mod pullsync;
 pub mod replay;
 mod rounds;
-pub mod sampled;
 mod shared;
 pub mod stats;
 mod subset;
 pub mod view;
 mod violation;
+pub mod world;
 
 use concord_checker::registry::Precompiled;
 use concord_checker::{check, checker, cluster, crdt, processes, readable, registry};

@@ -129,10 +129,50 @@ fn set_bound_changes_the_reported_bound() {
     assert!(changed > 200, "{changed}");
 }
 
+/// Returns the properties that the patches of a system violate, as their headers say. `.ci/run bugs` confirms these.
+fn violated_by_patches(system: &str) -> BTreeSet<String> {
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tools/mutants/bugs");
+    let mut properties = BTreeSet::new();
+    for entry in fs::read_dir(folder.join(system)).into_iter().flatten() {
+        let text = fs::read_to_string(entry.expect("it is listed").path()).expect("it is text");
+        let failures = text
+            .lines()
+            .filter_map(|line| line.strip_prefix("Caught by: "));
+        properties
+            .extend(failures.filter_map(|failure| Some(failure.split_once(' ')?.1.to_owned())));
+    }
+    properties
+}
+
 #[test]
-fn every_property_is_checked_documented_and_falsifiable() {
-    for system in Listing::of(SYSTEMS).systems {
+fn every_property_is_violated_by_a_variant_or_a_patch() {
+    let mut never_violated = BTreeSet::new();
+    for system in SYSTEMS {
+        let mut models = (system.models)();
+        models.extend(concord::models::walks(system).map(Into::into));
         // A model also checks the properties that only the variants of other models violate.
+        let mut violated = violated_by_patches(system.name);
+        let variants = models.iter().flat_map(|model| model.faults());
+        violated.extend(
+            variants
+                .flat_map(|variant| variant.violates)
+                .map(|name| (*name).to_owned()),
+        );
+        for claim in models
+            .iter()
+            .flat_map(|model| model.claims(None, Budget::Quick))
+        {
+            if claim.kind != Kind::Sometimes && !violated.contains(claim.name) {
+                never_violated.insert((system.name, claim.name));
+            }
+        }
+    }
+    assert_eq!(never_violated, BTreeSet::new());
+}
+
+#[test]
+fn every_property_is_checked_and_documented() {
+    for system in Listing::of(SYSTEMS).systems {
         let variants_violating = |name: &str| {
             let properties = system.models.iter().flat_map(|model| &model.properties);
             let named = properties.filter(|property| property.name == name);
@@ -142,19 +182,20 @@ fn every_property_is_checked_documented_and_falsifiable() {
             let names: Vec<&str> = model.properties.iter().map(|p| p.name).collect();
             let distinct: BTreeSet<&str> = names.iter().copied().collect();
             assert_eq!(names.len(), distinct.len(), "{}", model.name);
+            // A preset checks all properties of its world, but has witnesses only for those that it covers.
+            let is_preset = names.contains(&"comes_to_rest");
+            assert!(
+                model.properties.iter().any(|p| p.witness.is_some()),
+                "{}",
+                model.name
+            );
             for property in &model.properties {
                 let name = format!("{} {}", model.name, property.name);
                 assert!(property.statement.ends_with('.'), "{name}");
-                match property.kind {
-                    Kind::Sometimes => assert_eq!(property.witness, None, "{name}"),
-                    _ => {
-                        assert!(
-                            !variants_violating(property.name).is_empty(),
-                            "{name} is never violated"
-                        );
-                        let witness = property.witness.expect(&name);
-                        assert!(names.contains(&witness), "{name}");
-                    }
+                match (property.kind, property.witness) {
+                    (Kind::Sometimes, witness) => assert_eq!(witness, None, "{name}"),
+                    (_, Some(witness)) => assert!(names.contains(&witness), "{name}"),
+                    (_, None) => assert!(is_preset, "{name} has no witness"),
                 }
                 let is_fair = property.fairness.as_ref().is_some_and(|fairness| {
                     !fairness.weak.is_empty() || !fairness.strong.is_empty()

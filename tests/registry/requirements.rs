@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::{env, fs};
 
-use concord::models::registry::{Subject, System};
+use concord::models::registry::{Property, Subject, System};
 use concord::models::{SYSTEMS, walks};
 
 const REPORT: &str = "reports/requirements.md";
@@ -12,7 +12,8 @@ const HEADING: &str = "# Requirements
 
 Each row is an invariant or a liveness requirement of a specification. The columns name the searched models of the
 current core, the properties of `SYSTEM/walks`, the files of loom tests, the proofs, and the searched models of other
-cores. A proof covers only the functions that it names. An empty cell means that there is no such evidence.
+cores. A search counts only if it reaches a witness of the property, and a proof covers only the functions that it names.
+An empty cell means that there is no such evidence.
 
 `INSTA_UPDATE=always cargo test --workspace --test registry requirements::` writes this file.
 ";
@@ -106,13 +107,10 @@ fn lists(ids: &str, id: &str) -> bool {
     ids.split(' ').any(|listed| listed == id)
 }
 
-/// Returns the names of a model's properties that check a requirement.
-fn properties(model: &dyn Subject, id: &str) -> Vec<&'static str> {
-    let checking = model
-        .properties()
-        .iter()
-        .filter(|property| lists(property.id.unwrap_or(property.name), id));
-    checking.map(|property| property.name).collect()
+/// Returns the properties of a model that check a requirement.
+fn properties<'a>(model: &'a dyn Subject, id: &'a str) -> impl Iterator<Item = &'a Property> {
+    let properties = model.properties().iter();
+    properties.filter(move |property| lists(property.id.unwrap_or(property.name), id))
 }
 
 /// Returns the table of one system, and adds the requirements that its current core lacks to `unchecked`.
@@ -128,16 +126,16 @@ fn table(system: &System, unchecked: &mut Vec<String>) -> String {
         let searches = |models: &[Box<dyn Subject>]| {
             let checking = models
                 .iter()
-                .filter(|model| !properties(model.as_ref(), &id).is_empty());
+                .filter(|model| properties(model.as_ref(), &id).any(|it| it.witness.is_some()));
             Vec::from_iter(checking.filter_map(|model| model.name().strip_prefix(&prefix)))
         };
         let listed = |rows: &[(&'static str, &str)]| {
             let checking = rows.iter().filter(|(_, ids)| lists(ids, &id));
             Vec::from_iter(checking.filter_map(|(name, _)| name.strip_prefix(&prefix)))
         };
-        let walked = sampled
-            .as_ref()
-            .map_or_else(Vec::new, |model| properties(model, &id));
+        let walked = sampled.as_ref().map_or_else(Vec::new, |model| {
+            properties(model, &id).map(|it| it.name).collect()
+        });
         let cells = [
             searches(&current),
             walked,

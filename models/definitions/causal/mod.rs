@@ -10,7 +10,7 @@ pub mod oracle;
 mod records;
 pub mod reference;
 mod text;
-pub mod walks;
+pub mod world;
 
 use std::sync::Arc;
 

@@ -7,8 +7,8 @@ mod display;
 pub mod intervals;
 pub mod large_intervals;
 pub mod stream;
-pub mod walks;
 pub mod wire;
+pub mod world;
 
 /// The restriction of a model whose chunks have no versions, and whose pullers have one peer.
 const ONE_VERSION: &str =

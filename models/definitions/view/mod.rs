@@ -113,8 +113,8 @@ impl<R: Clone + Debug + Default + Display + Eq + Hash + Send + Sync + 'static> R
 pub trait Observable: Checkable {
     type Reading: Reading;
 
-    /// Whether the model is walked. Only such a model implements the last two methods.
-    const IS_SAMPLED: bool = false;
+    /// Whether a violation of a built-in invariant ends an execution. Only such a model implements the last two methods.
+    const ENDS_AT_VIOLATIONS: bool = false;
 
     /// Updates the reading of every node, in order.
     fn read(&self, state: &Self::State, nodes: &mut Reader<'_, Self::Reading>);

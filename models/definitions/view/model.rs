@@ -17,7 +17,7 @@ use crate::checker::{Bound, Bounds, Checkable, Claim, Lane, Mark, catch_panic};
 use crate::cluster::letter;
 use crate::violation::joined;
 
-/// The property that fails if a walk ends early, because the user's properties then see less than they should.
+/// The property that fails if an execution ends early, because the user's properties then see less than they should.
 const BUILT_IN: &str = "built_in_invariants";
 
 type Predicate<R> = Arc<dyn Fn(&View<R>) -> bool + Send + Sync>;
@@ -77,14 +77,14 @@ pub fn check<M: Observable>(
     for (index, (name, _)) in (properties.always.len()..).zip(&properties.sometimes) {
         check = check.sometimes(name, move |_, state| state.values[index]);
     }
-    if !M::IS_SAMPLED {
+    if !M::ENDS_AT_VIOLATIONS {
         return check;
     }
     check
         .always(BUILT_IN, |model, state| {
             model.inner.violation(&state.inner).is_none()
         })
-        .stated("No invariant of the built-in model fails, which would end the walk.")
+        .stated("No invariant of the built-in model fails, which would end the execution.")
         .explains(|model, state| model.inner.violation(&state.inner).unwrap_or_default())
         .required()
 }

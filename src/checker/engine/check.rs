@@ -517,6 +517,12 @@ impl<M: Model + 'static> Check<M> {
         self.document(|doc| doc.id = Some(id))
     }
 
+    /// Names the `sometimes` property that shows that the most recently added property does not hold vacuously.
+    #[must_use]
+    pub fn witness(self, name: &'static str) -> Self {
+        self.document(|doc| doc.witness = Some(name))
+    }
+
     fn document(mut self, change: impl FnOnce(&mut Property)) -> Self {
         if let Some(added) = self.definition.properties.last_mut() {
             change(&mut added.doc);

@@ -12,6 +12,14 @@ pub struct VariantOf<M> {
 }
 
 impl<M> VariantOf<M> {
+    /// Creates a variant from its documentation. `make` modifies the correct model of the quick budget.
+    pub fn new(variant: Variant, make: impl Fn(&mut M) + Send + Sync + 'static) -> Self {
+        VariantOf {
+            variant,
+            make: Box::new(make),
+        }
+    }
+
     /// Creates a variant that reproduces known defects, as [`Variant::upstream`] does. `make` modifies the correct
     /// model of the quick budget.
     pub fn upstream(
@@ -22,10 +30,10 @@ impl<M> VariantOf<M> {
         statement: &'static str,
         make: impl Fn(&mut M) + Send + Sync + 'static,
     ) -> Self {
-        VariantOf {
-            variant: Variant::upstream(name, ids, violates, status, statement),
-            make: Box::new(make),
-        }
+        Self::new(
+            Variant::upstream(name, ids, violates, status, statement),
+            make,
+        )
     }
 
     /// Creates a variant with a seeded bug. `make` modifies the correct model of the quick budget.
@@ -35,10 +43,7 @@ impl<M> VariantOf<M> {
         statement: &'static str,
         make: impl Fn(&mut M) + Send + Sync + 'static,
     ) -> Self {
-        VariantOf {
-            variant: Variant::mutant(name, violates, statement),
-            make: Box::new(make),
-        }
+        Self::new(Variant::mutant(name, violates, statement), make)
     }
 
     /// Replaces the properties that the variant must violate.

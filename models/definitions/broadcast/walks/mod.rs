@@ -16,10 +16,9 @@ use serde_json::{Value, json};
 
 use crate::checker::{Mark, MarkKind};
 use crate::registry::Variant;
-use crate::sampled::{
-    self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World, require,
-};
 use crate::view::{Broadcast, Events, Observable, Reader};
+use crate::world::walks::{self, Sample, Walked};
+use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World, require};
 use action::{Action, Step};
 use properties::{
     ACCOUNTING, CALLS_RETURN, MATCHES_QUEUE, MUTUAL_EXCLUSION, NO_PANIC, ORDERLY_SHUTDOWN,
@@ -29,7 +28,7 @@ use queue::Queue;
 
 /// Returns the sampled model of the broadcaster.
 pub fn model() -> Sample<impl Observable<Reading = Broadcast>> {
-    sampled::model::<Process>()
+    walks::model::<Process>()
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -65,22 +64,6 @@ impl World for Process {
     type Action = Action;
     type Reading = Broadcast;
 
-    const NAME: &'static str = "broadcast/walks";
-    const WALKS: u64 = 1_000;
-    const DEPTH: usize = 400;
-    const SIZES: &'static [Size] = &[
-        Size {
-            name: "capacity",
-            default: 5,
-            range: 1..=100,
-        },
-        Size {
-            name: "threads",
-            default: 5,
-            range: 2..=16,
-        },
-    ];
-    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
     const INVARIANTS: &'static [Requirement] = &[
         NO_PANIC,
         MATCHES_QUEUE,
@@ -101,12 +84,86 @@ impl World for Process {
             "A message was returned from a closed queue.",
         ),
     ];
+    const RESTRICTIONS: &'static [&'static str] = &[];
+
+    fn kind(action: &Action) -> &'static str {
+        action.step.kind()
+    }
+
+    fn fair_group(action: &Action) -> Option<u32> {
+        // A publication may never end.
+        matches!(action.step, Step::Advance(_)).then_some(action.thread)
+    }
+
+    fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
+        let input = self.input(action);
+        let mut outputs = Vec::new();
+        self.core.step(input, &mut outputs);
+        self.follow_call(action)?;
+        for output in outputs {
+            if let Output::Taken(_, Ok(taken)) = output {
+                witnessed.record("several_missed", taken.missed > 1);
+                witnessed.record("drained_after_close", self.was_closed);
+            }
+            self.follow_output(action, output)?;
+        }
+        self.check_channel()?;
+        self.check_calls()
+    }
+
+    fn displayed(&self) -> Value {
+        let channel = self.core.channel();
+        let mut state = json!({
+            "capacity": channel.capacity(),
+            "queue": Vec::from_iter(channel.pending().copied()),
+            "cancelled": channel.is_cancelled(),
+            "closed": channel.is_closed(),
+            "locked": channel.is_locked(),
+        });
+        for thread in 0..self.threads.len() as CallId {
+            state[format!("thread {thread}")] = self.position(thread).into();
+        }
+        state
+    }
+
+    fn mark(action: &Action) -> Option<Mark> {
+        Some(Mark::new(
+            MarkKind::Local,
+            format!("thread {}", action.thread),
+        ))
+    }
+
+    fn read(&self, nodes: &mut Reader<'_, Broadcast>) {
+        view::read(self, nodes);
+    }
+
+    fn events(&self, action: &Action, events: &mut Events) {
+        view::events(*action, events);
+    }
+}
+
+impl Walked for Process {
+    const NAME: &'static str = "broadcast/walks";
+    const WALKS: u64 = 1_000;
+    const DEPTH: usize = 400;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "capacity",
+            default: 5,
+            range: 1..=100,
+        },
+        Size {
+            name: "threads",
+            default: 5,
+            range: 2..=16,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
     const VARIANTS: &'static [Variant] = &[Variant::mutant(
         "dropped_with_room",
         &[MATCHES_QUEUE.name],
         "A Receive call that found the queue full drops the oldest message, even if there is room by then.",
     )];
-    const RESTRICTIONS: &'static [&'static str] = &[];
 
     fn initial(setup: &Setup) -> Vec<Self> {
         let mut strategies = Strategies::CORRECT;
@@ -163,61 +220,6 @@ impl World for Process {
                 actions.push(advance(None));
             }
         }
-    }
-
-    fn kind(action: &Action) -> &'static str {
-        action.step.kind()
-    }
-
-    fn fair_group(action: &Action) -> Option<u32> {
-        // A publication may never end.
-        matches!(action.step, Step::Advance(_)).then_some(action.thread)
-    }
-
-    fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
-        let input = self.input(action);
-        let mut outputs = Vec::new();
-        self.core.step(input, &mut outputs);
-        self.follow_call(action)?;
-        for output in outputs {
-            if let Output::Taken(_, Ok(taken)) = output {
-                witnessed.record("several_missed", taken.missed > 1);
-                witnessed.record("drained_after_close", self.was_closed);
-            }
-            self.follow_output(action, output)?;
-        }
-        self.check_channel()?;
-        self.check_calls()
-    }
-
-    fn displayed(&self) -> Value {
-        let channel = self.core.channel();
-        let mut state = json!({
-            "capacity": channel.capacity(),
-            "queue": Vec::from_iter(channel.pending().copied()),
-            "cancelled": channel.is_cancelled(),
-            "closed": channel.is_closed(),
-            "locked": channel.is_locked(),
-        });
-        for thread in 0..self.threads.len() as CallId {
-            state[format!("thread {thread}")] = self.position(thread).into();
-        }
-        state
-    }
-
-    fn mark(action: &Action) -> Option<Mark> {
-        Some(Mark::new(
-            MarkKind::Local,
-            format!("thread {}", action.thread),
-        ))
-    }
-
-    fn read(&self, nodes: &mut Reader<'_, Broadcast>) {
-        view::read(self, nodes);
-    }
-
-    fn events(&self, action: &Action, events: &mut Events) {
-        view::events(*action, events);
     }
 
     fn is_current(&self) -> bool {

@@ -1,6 +1,6 @@
 //! The properties of `broadcast/walks`.
 
-use crate::sampled::Requirement;
+use crate::world::Requirement;
 
 pub(super) const NO_PANIC: Requirement = Requirement {
     name: "no_panic",

@@ -8,8 +8,8 @@ use concord_systems::broadcast::Counts;
 use concord_systems::broadcast::call::Taken;
 
 use super::properties::{ACCOUNTING, MATCHES_QUEUE};
-use crate::sampled::{Violation, require};
 use crate::shared::Shared;
+use crate::world::{Violation, require};
 
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct Queue {

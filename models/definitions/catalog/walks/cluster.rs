@@ -21,7 +21,7 @@ use super::summary::KnownTable;
 use crate::catalog::display;
 use crate::cluster::letter;
 use crate::readable;
-use crate::sampled::{Witnessed, require};
+use crate::world::{Witnessed, require};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Config {

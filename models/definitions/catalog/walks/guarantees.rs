@@ -12,7 +12,7 @@ use super::properties::{
 use crate::catalog::display;
 use crate::catalog::engine::oracle::{contains, owner_in};
 use crate::cluster::letter;
-use crate::sampled::require;
+use crate::world::require;
 
 impl Cluster {
     /// Returns whether the core follows revision 1, which does not give these guarantees.

@@ -25,10 +25,9 @@ use crate::checker::{Mark, MarkKind};
 use crate::cluster::letter;
 use crate::comparisons::Recorded;
 use crate::registry::Variant;
-use crate::sampled::{
-    self, Condition, PathHash, Requirement, Sample, Setup, Size, Witnessed, World,
-};
 use crate::view::{Catalog, Events, Observable, Reader};
+use crate::world::walks::{self, PathHash, Sample, Walked};
+use crate::world::{Condition, Requirement, Setup, Size, Witnessed, World};
 use action::{Action, Event};
 use cluster::{Cluster, Config, Hazards};
 use properties::{
@@ -39,7 +38,7 @@ use properties::{
 
 /// Returns the sampled model of the catalog.
 pub fn model() -> Sample<impl Observable<Reading = Catalog>> {
-    sampled::model::<Execution>()
+    walks::model::<Execution>()
 }
 
 /// A state, given by the actions that lead to it.
@@ -139,22 +138,6 @@ impl World for Execution {
     type Action = Action;
     type Reading = Catalog;
 
-    const NAME: &'static str = "catalog/walks";
-    const WALKS: u64 = 500;
-    const DEPTH: usize = 400;
-    const SIZES: &'static [Size] = &[
-        Size {
-            name: "nodes",
-            default: 5,
-            range: 2..=8,
-        },
-        Size {
-            name: "tasks",
-            default: 3,
-            range: 1..=8,
-        },
-    ];
-    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
     const INVARIANTS: &'static [Requirement] = &[
         CALLS_MATCH,
         STORE_MATCHES,
@@ -171,6 +154,77 @@ impl World for Execution {
         execution.inspect(Cluster::has_converged)
     })];
     const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
+    const RESTRICTIONS: &'static [&'static str] = &[
+        "the store is in memory, and each of its calls is atomic",
+        "the delta log outgrows its window only by skipped versions",
+    ];
+
+    fn kind(action: &Action) -> &'static str {
+        action.labels().0
+    }
+
+    fn fair_group(action: &Action) -> Option<u32> {
+        match *action {
+            Action::Node(node, Event::Step(task)) => Some(u32::from(node) << 8 | u32::from(task)),
+            Action::Node(node, Event::Start | Event::Tick) => Some(node.into()),
+            _ => None,
+        }
+    }
+
+    fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Checked {
+        let (checked, cached) = self.successor(action, witnessed);
+        self.actions.push(action);
+        self.path.push(action);
+        self.cached = cached;
+        checked
+    }
+
+    fn displayed(&self) -> Value {
+        self.inspect(Cluster::displayed)
+    }
+
+    fn mark(action: &Action) -> Option<Mark> {
+        let (kind, participant) = match *action {
+            Action::Node(node, Event::Start) => (MarkKind::Start, letter(node).to_string()),
+            Action::Node(node, Event::Crash) => (MarkKind::Crash, letter(node).to_string()),
+            Action::Node(node, _) => (MarkKind::Local, letter(node).to_string()),
+            Action::Reseed(_) | Action::Edit(_) | Action::Read | Action::Index => {
+                (MarkKind::Local, "client".to_owned())
+            }
+            Action::Fault(_) | Action::Damage | Action::RollBack => {
+                (MarkKind::Fault, "store".to_owned())
+            }
+            _ => (MarkKind::Write, "store".to_owned()),
+        };
+        Some(Mark::new(kind, participant))
+    }
+
+    fn read(&self, nodes: &mut Reader<'_, Catalog>) {
+        self.inspect(|cluster| view::read(cluster, nodes));
+    }
+
+    fn events(&self, action: &Action, events: &mut Events) {
+        view::events(*action, events);
+    }
+}
+
+impl Walked for Execution {
+    const NAME: &'static str = "catalog/walks";
+    const WALKS: u64 = 500;
+    const DEPTH: usize = 400;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "nodes",
+            default: 5,
+            range: 2..=8,
+        },
+        Size {
+            name: "tasks",
+            default: 3,
+            range: 1..=8,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
     const VARIANTS: &'static [Variant] = &[
         Variant::mutant(
             "overlap_saved",
@@ -197,10 +251,6 @@ impl World for Execution {
             &[SEED_HAS_ROUTES.name],
             "A node without routes saves the first table, which all others adopt (H5).",
         ),
-    ];
-    const RESTRICTIONS: &'static [&'static str] = &[
-        "the store is in memory, and each of its calls is atomic",
-        "the delta log outgrows its window only by skipped versions",
     ];
 
     fn initial(setup: &Setup) -> Vec<Self> {
@@ -257,54 +307,6 @@ impl World for Execution {
 
     fn actions(&self, actions: &mut Vec<Action>) {
         self.inspect(|cluster| cluster.actions(actions));
-    }
-
-    fn kind(action: &Action) -> &'static str {
-        action.labels().0
-    }
-
-    fn fair_group(action: &Action) -> Option<u32> {
-        match *action {
-            Action::Node(node, Event::Step(task)) => Some(u32::from(node) << 8 | u32::from(task)),
-            Action::Node(node, Event::Start | Event::Tick) => Some(node.into()),
-            _ => None,
-        }
-    }
-
-    fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Checked {
-        let (checked, cached) = self.successor(action, witnessed);
-        self.actions.push(action);
-        self.path.push(action);
-        self.cached = cached;
-        checked
-    }
-
-    fn displayed(&self) -> Value {
-        self.inspect(Cluster::displayed)
-    }
-
-    fn mark(action: &Action) -> Option<Mark> {
-        let (kind, participant) = match *action {
-            Action::Node(node, Event::Start) => (MarkKind::Start, letter(node).to_string()),
-            Action::Node(node, Event::Crash) => (MarkKind::Crash, letter(node).to_string()),
-            Action::Node(node, _) => (MarkKind::Local, letter(node).to_string()),
-            Action::Reseed(_) | Action::Edit(_) | Action::Read | Action::Index => {
-                (MarkKind::Local, "client".to_owned())
-            }
-            Action::Fault(_) | Action::Damage | Action::RollBack => {
-                (MarkKind::Fault, "store".to_owned())
-            }
-            _ => (MarkKind::Write, "store".to_owned()),
-        };
-        Some(Mark::new(kind, participant))
-    }
-
-    fn read(&self, nodes: &mut Reader<'_, Catalog>) {
-        self.inspect(|cluster| view::read(cluster, nodes));
-    }
-
-    fn events(&self, action: &Action, events: &mut Events) {
-        view::events(*action, events);
     }
 
     fn is_current(&self) -> bool {

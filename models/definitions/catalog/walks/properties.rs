@@ -3,7 +3,7 @@
 use std::fmt::{Arguments, Debug};
 
 use crate::comparisons::comparison;
-use crate::sampled::{Requirement, Violation};
+use crate::world::{Requirement, Violation};
 
 pub(super) const CALLS_MATCH: Requirement = Requirement {
     name: "calls_match_reference",

@@ -20,7 +20,7 @@ use super::reference::{Outcome, is_disjoint};
 use crate::catalog::display;
 use crate::catalog::engine::oracle::{contains, owner, owner_in};
 use crate::cluster::letter;
-use crate::sampled::require;
+use crate::world::require;
 
 pub(super) fn coded<T>(result: Result<T, Error>) -> Outcome<T> {
     result.map_err(|error| error.code())

@@ -6,7 +6,7 @@ use concord_systems::catalog::{Route, Store as _};
 use super::cluster::Cluster;
 use super::properties::{Checked, STORE_MATCHES, compare};
 use super::reference::catalog::sort;
-use crate::sampled::require;
+use crate::world::require;
 
 /// An earlier table, with the id that the summary gave it.
 pub(super) struct KnownTable {

@@ -18,7 +18,7 @@ use super::reference::engine::HISTORY;
 use super::reference::store::{Record, mutations};
 use super::reference::task::{Purpose, Stage};
 use crate::cluster::letter;
-use crate::sampled::{Violation, require};
+use crate::world::{Violation, require};
 
 /// The result of a task, if it has ended.
 type Ending = Option<Result<Returned, Error>>;

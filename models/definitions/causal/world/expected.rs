@@ -10,7 +10,7 @@ use super::properties::{
     CAUSAL_DELIVERY, CLOCK_IS_DELIVERED, KEEPS_MISSING, MATCHES_OR_SET, TRACKS_PEERS,
 };
 use crate::causal::text::name;
-use crate::sampled::{Violation, require};
+use crate::world::{Violation, require};
 
 /// A replica's report of its messages to a peer.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]

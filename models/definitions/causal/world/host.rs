@@ -16,9 +16,9 @@ use super::process::{Driver, Outcome, Process};
 use super::properties::DETECTS_DAMAGE;
 use super::recovery::{check_power_loss, check_recovered, former_clock, recover};
 use crate::readable::parts;
-use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
 use crate::violation::braced;
+use crate::world::{Violation, Witnessed, require};
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Host {

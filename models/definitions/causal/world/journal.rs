@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::expected::Change;
 use super::properties::{DETECTS_DAMAGE, NO_LOSS};
-use crate::sampled::{Violation, require};
+use crate::world::{Violation, require};
 
 const SECTOR: usize = 512;
 

@@ -12,8 +12,8 @@ use concord_systems::causal::replica::MessageId;
 use super::calls::{Call, Element, MAILBOXES, TAGS};
 use super::properties::CODEC_ROUND_TRIP;
 use crate::causal::node::id_text;
-use crate::sampled::Violation;
 use crate::violation::braced;
+use crate::world::Violation;
 
 pub(super) const MAX_MEMBERS: usize = 8;
 

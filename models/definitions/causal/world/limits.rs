@@ -9,7 +9,7 @@ use concord_systems::causal::{FramedRequest, Settings, SubmitError};
 use super::process::rejected;
 use super::properties::{NO_POISON, STAMP_UNIQUE};
 use crate::protobuf::{delimited, varint};
-use crate::sampled::{Violation, require};
+use crate::world::{Violation, require};
 
 const MAX_SEQ: u64 = u32::MAX as u64;
 /// No process has this incarnation or a higher one.

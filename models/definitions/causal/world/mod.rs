@@ -27,11 +27,10 @@ use serde_json::Value;
 
 use crate::checker::Mark;
 use crate::registry::Variant;
-use crate::sampled::{
-    self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
-};
 use crate::shared::Shared;
 use crate::view::{Causal, Events, Observable, Reader};
+use crate::world::walks::{self, Sample, Walked};
+use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World};
 use action::{Action, CLONE, HostStep, LinkStep, host_name};
 use calls::{Element, MAILBOXES};
 use host::Host;
@@ -48,7 +47,7 @@ const SMALL_JOURNAL: u64 = 2000;
 
 /// Returns the sampled model of the current core.
 pub fn model() -> Sample<impl Observable<Reading = Causal>> {
-    sampled::model::<Cluster>()
+    walks::model::<Cluster>()
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -70,78 +69,18 @@ impl World for Cluster {
     type Action = Action;
     type Reading = Causal;
 
-    const NAME: &'static str = "causal/walks";
-    const WALKS: u64 = 380;
-    const DEPTH: usize = 250;
-    const SIZES: &'static [Size] = &[
-        Size {
-            name: "replicas",
-            default: 5,
-            range: 2..=MAX_MEMBERS as u64,
-        },
-        Size {
-            name: "messages",
-            default: 64,
-            range: 1..=Messages::BITS as u64,
-        },
-        Size {
-            name: "backlog_bytes",
-            default: 500,
-            range: 0..=BACKLOG as u64,
-        },
-    ];
-    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
     const INVARIANTS: &'static [Requirement] = properties::INVARIANTS;
     const GOALS: &'static [(Requirement, Condition<Self>)] = &[
         (EVENTUAL_DELIVERY, Self::has_converged),
         (LOG_DRAINS, Self::has_drained),
     ];
     const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
-    const VARIANTS: &'static [Variant] = &[
-        Variant::mutant(
-            "no_relay",
-            &[SENDS_MISSING.name],
-            "A replica sends only its own messages, so those of a dead member never spread.",
-        ),
-        Variant::mutant(
-            "damage_as_torn_tail",
-            &[NO_LOSS.name],
-            "Recovery takes the first invalid entry for a torn tail, and drops all later entries.",
-        ),
-    ];
     const RESTRICTIONS: &'static [&'static str] = &[
         "a lost journal or clock file, an outdated checkpoint and a failed read are tried on a copy, as its only damage",
         "a damaged node starts before it fetches from its peers",
         "a damaged entry with valid checksums is the only fault of its disk",
         "at most one member runs twice",
     ];
-
-    fn initial(setup: &Setup) -> Vec<Self> {
-        let replicas = setup.size("replicas");
-        let small = setup.size("backlog_bytes");
-        let mut all = Vec::new();
-        for members in 2..=replicas {
-            all.push(Self::new(setup, members, BACKLOG));
-            all.push(Self::new(setup, members, small));
-        }
-        all
-    }
-
-    fn actions(&self, actions: &mut Vec<Action>) {
-        let elements = (0..MAILBOXES.len()).flat_map(Element::all_of);
-        // One of mailbox and tag stays, so that a mailbox gets several tags.
-        let near = elements.filter(|other| {
-            (other.mailbox == self.element.mailbox) != (other.tag == self.element.tag)
-        });
-        actions.extend(near.map(Action::Select));
-        actions.extend((0..transition::AIMED_OPERATIONS).map(Action::Aim));
-        for (number, host) in self.each_host().filter(|(_, host)| !host.is_dead) {
-            self.host_actions(number, host, actions);
-        }
-        for link in &self.links {
-            self.link_actions(link, actions);
-        }
-    }
 
     fn kind(action: &Action) -> &'static str {
         action.kind()
@@ -215,6 +154,69 @@ impl World for Cluster {
 
     fn events(&self, action: &Action, events: &mut Events) {
         view::events(self, *action, events);
+    }
+}
+
+impl Walked for Cluster {
+    const NAME: &'static str = "causal/walks";
+    const WALKS: u64 = 380;
+    const DEPTH: usize = 250;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "replicas",
+            default: 5,
+            range: 2..=MAX_MEMBERS as u64,
+        },
+        Size {
+            name: "messages",
+            default: 64,
+            range: 1..=Messages::BITS as u64,
+        },
+        Size {
+            name: "backlog_bytes",
+            default: 500,
+            range: 0..=BACKLOG as u64,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
+    const VARIANTS: &'static [Variant] = &[
+        Variant::mutant(
+            "no_relay",
+            &[SENDS_MISSING.name],
+            "A replica sends only its own messages, so those of a dead member never spread.",
+        ),
+        Variant::mutant(
+            "damage_as_torn_tail",
+            &[NO_LOSS.name],
+            "Recovery takes the first invalid entry for a torn tail, and drops all later entries.",
+        ),
+    ];
+
+    fn initial(setup: &Setup) -> Vec<Self> {
+        let replicas = setup.size("replicas");
+        let small = setup.size("backlog_bytes");
+        let mut all = Vec::new();
+        for members in 2..=replicas {
+            all.push(Self::new(setup, members, BACKLOG));
+            all.push(Self::new(setup, members, small));
+        }
+        all
+    }
+
+    fn actions(&self, actions: &mut Vec<Action>) {
+        let elements = (0..MAILBOXES.len()).flat_map(Element::all_of);
+        // One of mailbox and tag stays, so that a mailbox gets several tags.
+        let near = elements.filter(|other| {
+            (other.mailbox == self.element.mailbox) != (other.tag == self.element.tag)
+        });
+        actions.extend(near.map(Action::Select));
+        actions.extend((0..transition::AIMED_OPERATIONS).map(Action::Aim));
+        for (number, host) in self.each_host().filter(|(_, host)| !host.is_dead) {
+            self.host_actions(number, host, actions);
+        }
+        for link in &self.links {
+            self.link_actions(link, actions);
+        }
     }
 
     fn is_current(&self) -> bool {

@@ -9,8 +9,8 @@ use concord_systems::causal::{Node, framed};
 use super::expected::Change;
 use super::ledger::Ledger;
 use super::properties::CODEC_ROUND_TRIP;
-use crate::sampled::{Violation, require};
 use crate::shared::Shared;
+use crate::world::{Violation, require};
 
 const FRAGMENT_BYTES: usize = 500;
 

@@ -21,7 +21,7 @@ use super::properties::{
 };
 use super::recovery::{check_floor_is_reached, check_power_loss};
 use crate::causal::text::name;
-use crate::sampled::{Violation, Witnessed, require};
+use crate::world::{Violation, Witnessed, require};
 
 pub(super) type Driver = process::Process<Disk>;
 

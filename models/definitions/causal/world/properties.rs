@@ -1,7 +1,7 @@
 //! The properties of `causal/walks`.
 
 use crate::comparisons::comparison;
-use crate::sampled::Requirement;
+use crate::world::Requirement;
 
 pub(super) const CAUSAL_DELIVERY: Requirement = Requirement {
     name: "causal_delivery",

@@ -12,7 +12,7 @@ use super::disk::{Disk, Loss};
 use super::expected::Expected;
 use super::ledger::{Ledger, MAX_MEMBERS, Messages};
 use super::properties::{DETECTS_DAMAGE, NO_LOSS};
-use crate::sampled::{Violation, Witnessed, require};
+use crate::world::{Violation, Witnessed, require};
 
 /// Recovers a disk, and checks that no crash has destroyed a confirmed message or passes for damage.
 pub(super) fn recover(

@@ -14,8 +14,8 @@ use super::network::{Kind, Link, Packet};
 use super::process::Outcome;
 use super::properties::EXCHANGE_ENDS;
 use super::recovery::check_lost_files;
-use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
+use crate::world::{Violation, Witnessed, require};
 
 /// The number of operations on files that a checkpoint takes.
 const CHECKPOINT_OPERATIONS: u8 = 13;

@@ -7,7 +7,7 @@ use concord_systems::counter::transfer::{Capacity, Config, Defect};
 use concord_systems::counter::{Generation, MAX_AMOUNT};
 
 use super::posts::POSTS;
-use crate::sampled::Setup;
+use crate::world::Setup;
 
 pub(super) const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 

@@ -11,8 +11,8 @@ use super::posts::ACTIONS;
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, Versions};
 use super::store::{DATABASE_LENS, POWER_FAILURES, Store};
-use crate::sampled::Witnessed;
 use crate::shared::Shared;
+use crate::world::Witnessed;
 
 /// The state of a node that is outside both its process and its store.
 #[derive(Clone, Default)]

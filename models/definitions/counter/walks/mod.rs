@@ -26,11 +26,10 @@ use serde_json::{Map, Value};
 
 use crate::checker::{Mark, MarkKind};
 use crate::registry::Variant;
-use crate::sampled::{
-    self, Condition, PathHash, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
-};
 use crate::shared::Shared;
 use crate::view::{Counter, Events, Observable, Reader};
+use crate::world::walks::{self, PathHash, Sample, Walked};
+use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World};
 use action::{Action, LinkStep, NodeStep, Route};
 use deployment::{Deployment, Feature, MAX_KEYS, NAMES};
 use hosts::Host;
@@ -43,7 +42,7 @@ use store::Store;
 
 /// Returns the sampled model of counter nodes.
 pub fn model() -> Sample<impl Observable<Reading = Counter>> {
-    sampled::model::<Cluster>()
+    walks::model::<Cluster>()
 }
 
 #[derive(Clone)]
@@ -84,75 +83,18 @@ impl World for Cluster {
     type Action = Action;
     type Reading = Counter;
 
-    const NAME: &'static str = "counter/walks";
-    const WALKS: u64 = 600;
-    const DEPTH: usize = 400;
-    const SIZES: &'static [Size] = &[
-        Size {
-            name: "replicas",
-            default: 5,
-            range: 2..=5,
-        },
-        Size {
-            name: "keys",
-            default: 6,
-            range: 1..=MAX_KEYS as u64,
-        },
-    ];
-    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
     const INVARIANTS: &'static [Requirement] = properties::INVARIANTS;
     const GOALS: &'static [(Requirement, Condition<Self>)] = &[
         (CONVERGENCE, Self::has_converged),
         (REPAIR_ENDS, Self::is_repaired),
     ];
     const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
-    const VARIANTS: &'static [Variant] = &[
-        Variant::mutant(
-            "evicted_total_forgotten",
-            &[COUNTED_EXACTLY_ONCE.name],
-            "A node counts from zero again after it has evicted a counter.",
-        ),
-        Variant::mutant(
-            "evicted_versions_forgotten",
-            &[COUNTED_EXACTLY_ONCE.name],
-            "A counter returns to the cache without the versions of its peers, so their next entries count twice.",
-        ),
-        Variant::mutant(
-            "versions_forgotten_at_start",
-            &[COUNTED_EXACTLY_ONCE.name],
-            "A restarted node caches its counters without the versions of its peers, so their next entries count twice.",
-        ),
-    ];
     const RESTRICTIONS: &'static [&'static str] = &[
         "the database is a value with atomic commits",
         "messages are not encoded, so the pieces of a frame arrive together",
         "damage is found at a start",
         "the completeness depth is the number of nodes",
     ];
-
-    fn initial(setup: &Setup) -> Vec<Self> {
-        Deployment::all(setup).into_iter().map(Self::new).collect()
-    }
-
-    fn actions(&self, actions: &mut Vec<Action>) {
-        actions.push(Action::CatchUp);
-        // Relays omit nothing until they have caught up, and many keys would take too long to count one by one.
-        if self.starts == 0
-            && matches!(
-                self.deployment.feature,
-                Feature::Flapping | Feature::ManyKeys
-            )
-        {
-            return;
-        }
-        for node in &self.nodes {
-            self.node_actions(node, actions);
-        }
-        self.link_actions(actions);
-        if !self.is_settled {
-            actions.push(Action::Settle);
-        }
-    }
 
     fn kind(action: &Action) -> &'static str {
         action.kind_and_text().0
@@ -306,6 +248,66 @@ impl World for Cluster {
 
     fn events(&self, action: &Action, events: &mut Events) {
         view::events(self, *action, events);
+    }
+}
+
+impl Walked for Cluster {
+    const NAME: &'static str = "counter/walks";
+    const WALKS: u64 = 600;
+    const DEPTH: usize = 400;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "replicas",
+            default: 5,
+            range: 2..=5,
+        },
+        Size {
+            name: "keys",
+            default: 6,
+            range: 1..=MAX_KEYS as u64,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
+    const VARIANTS: &'static [Variant] = &[
+        Variant::mutant(
+            "evicted_total_forgotten",
+            &[COUNTED_EXACTLY_ONCE.name],
+            "A node counts from zero again after it has evicted a counter.",
+        ),
+        Variant::mutant(
+            "evicted_versions_forgotten",
+            &[COUNTED_EXACTLY_ONCE.name],
+            "A counter returns to the cache without the versions of its peers, so their next entries count twice.",
+        ),
+        Variant::mutant(
+            "versions_forgotten_at_start",
+            &[COUNTED_EXACTLY_ONCE.name],
+            "A restarted node caches its counters without the versions of its peers, so their next entries count twice.",
+        ),
+    ];
+
+    fn initial(setup: &Setup) -> Vec<Self> {
+        Deployment::all(setup).into_iter().map(Self::new).collect()
+    }
+
+    fn actions(&self, actions: &mut Vec<Action>) {
+        actions.push(Action::CatchUp);
+        // Relays omit nothing until they have caught up, and many keys would take too long to count one by one.
+        if self.starts == 0
+            && matches!(
+                self.deployment.feature,
+                Feature::Flapping | Feature::ManyKeys
+            )
+        {
+            return;
+        }
+        for node in &self.nodes {
+            self.node_actions(node, actions);
+        }
+        self.link_actions(actions);
+        if !self.is_settled {
+            actions.push(Action::Settle);
+        }
     }
 
     fn is_current(&self) -> bool {

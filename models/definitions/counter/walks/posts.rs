@@ -11,7 +11,7 @@ use super::node::{Node, delta};
 use super::properties::{Outcome, ensure};
 use super::reference::{Versions, store_key};
 use super::store::Store;
-use crate::sampled::Witnessed;
+use crate::world::Witnessed;
 
 /// The counters of actions. The entries of the second lie between those of `k`.
 pub(super) const POSTS: [&str; 2] = ["p", "k/q"];

@@ -3,7 +3,7 @@
 use concord_systems::counter::process;
 
 use crate::comparisons::comparison;
-use crate::sampled::{Requirement, Violation};
+use crate::world::{Requirement, Violation};
 
 pub(super) enum Halt {
     /// A process was killed between two file operations.
@@ -40,12 +40,12 @@ impl From<process::Error<Self>> for Halt {
 
 pub(super) type Outcome<T = ()> = Result<T, Halt>;
 
-/// Like [`require`](crate::sampled::require), in a function that returns an [`Outcome`].
+/// Like [`require`](crate::world::require), in a function that returns an [`Outcome`].
 macro_rules! ensure {
     ($invariant:ident, $condition:expr, $($text:tt)+) => {{
         let holds: bool = $condition;
         if !holds && !super::properties::$invariant.is_ignored() {
-            let violation = $crate::sampled::Violation::new(&super::properties::$invariant, format_args!($($text)+));
+            let violation = $crate::world::Violation::new(&super::properties::$invariant, format_args!($($text)+));
             return Err(super::properties::Halt::Violated(violation));
         }
     }};

@@ -10,7 +10,7 @@ use super::action::{Action, Call, Fault, Operation, Pick, Restart};
 use crate::checker::Checkable;
 use crate::lockstep::{self, Comparison, Pair, SeededBug};
 use crate::registry::Precompiled;
-use crate::sampled::{Witnessed, World};
+use crate::world::{Witnessed, World};
 
 /// Returns the model `pullsync/bins`.
 #[inline]

@@ -10,7 +10,7 @@ use super::properties::{CANCELS_FAILURES, EXCHANGE_OUTCOME};
 use super::space::{Names, batch, is_valid};
 use super::store::{Store, Write};
 use super::tables::Contents;
-use crate::sampled::{Violation, require};
+use crate::world::{Violation, require};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct WorkerKey {

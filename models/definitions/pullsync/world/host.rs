@@ -23,8 +23,8 @@ use super::store::{Access, Store, Write};
 use super::streams::Streams;
 use super::tables::Contents;
 use crate::cluster::letter;
-use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
+use crate::world::{Violation, Witnessed, require};
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Host {

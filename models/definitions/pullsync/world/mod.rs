@@ -32,11 +32,10 @@ use serde_json::{Map, Value};
 use crate::checker::{Mark, MarkKind};
 use crate::cluster::letter;
 use crate::registry::Variant;
-use crate::sampled::{
-    self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
-};
 use crate::shared::Shared;
 use crate::view::{Events, Observable, Pullsync, Reader};
+use crate::world::walks::{self, Sample, Walked};
+use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World};
 use action::{Action, Call, Fault, Focus, Publication, Restart};
 use host::Host;
 use network::Link;
@@ -50,7 +49,7 @@ const SNAPSHOT_TRUSTED: &str = "A copy of a running store vouches for its IDs, a
 
 /// Returns the sampled model of a pullsync cluster.
 pub fn model() -> Sample<impl Observable<Reading = Pullsync>> {
-    sampled::model::<Cluster>()
+    walks::model::<Cluster>()
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -126,27 +125,6 @@ impl World for Cluster {
     type Action = Action;
     type Reading = Pullsync;
 
-    const NAME: &'static str = "pullsync/walks";
-    const WALKS: u64 = 650;
-    const DEPTH: usize = 300;
-    const SIZES: &'static [Size] = &[
-        Size {
-            name: "chunks",
-            default: 40,
-            range: 4..=250,
-        },
-        Size {
-            name: "max_page",
-            default: 10,
-            range: 4..=50,
-        },
-        Size {
-            name: "replicas",
-            default: 5,
-            range: 2..=5,
-        },
-    ];
-    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
     const INVARIANTS: &'static [Requirement] = properties::INVARIANTS;
     const GOALS: &'static [(Requirement, Condition<Self>)] = &[
         (EVENTUAL_REPLICATION, Self::is_replicated),
@@ -190,71 +168,12 @@ impl World for Cluster {
             "A node searched all its peers for lost chunks.",
         ),
     ];
-    const VARIANTS: &'static [Variant] = &[
-        Variant::mutant(
-            "snapshot_trusted",
-            &[SEALED_IMPLIES_PRESENT.name],
-            SNAPSHOT_TRUSTED,
-        ),
-        Variant::mutant(
-            "versions_ignored",
-            &[VERSIONS_CONVERGE.name],
-            "A puller never wants an address that it holds, so it misses a payload that is published later.",
-        ),
-        Variant::mutant(
-            "stamp_replaced",
-            &[UPLOADS_KEPT.name],
-            "The stamp of a second batch replaces the first one, so peers that accept only the first reject the chunk.",
-        ),
-        Variant::mutant(
-            "fetched_from_every_peer",
-            &[FETCHED_FROM_ONE_PEER.name],
-            "A puller wants a chunk from every peer that offers it before it is stored.",
-        ),
-    ];
     const RESTRICTIONS: &'static [&'static str] = &[
         "a store has four bins, and one byte each stands for a chunk's data and its stamp",
         "the shell, the multiplexer, TLS and redb are simulated: streams carry whole messages, a transaction is atomic, and damage destroys whole records",
         "a node identifies a peer in one step, and goes on after an error of its store, on which a real node exits",
         "no forged offer omits a chunk",
     ];
-
-    fn initial(setup: &Setup) -> Vec<Self> {
-        let mut all = Vec::new();
-        for replicas in 2..=setup.size("replicas") {
-            let cluster =
-                |max_page| Cluster::new(replicas, setup.size("chunks"), max_page, setup.variant);
-            all.push(cluster(3));
-            // A walk of a small cluster gets further on each link, so most configurations are small.
-            if replicas <= 3 {
-                all.extend([1, 2, setup.size("max_page"), 4].map(cluster));
-            }
-            if replicas == 3 {
-                all.extend([2, 4].map(|max_page| cluster(max_page).with_clone()));
-            }
-        }
-        all
-    }
-
-    fn actions(&self, actions: &mut Vec<Action>) {
-        self.list_actions(actions);
-        // Most other events delay a variant's counterexample, or reveal the bug of another variant.
-        let is_relevant: fn(&Action) -> bool = match self.variant {
-            None => return,
-            Some("snapshot_trusted") => |action| matches!(action.kind(), "backup" | "restore"),
-            Some("versions_ignored") => |action| {
-                matches!(
-                    action,
-                    Action::Call(_, Call::Upload(1) | Call::Republish(_, Publication::Newer))
-                )
-            },
-            Some("stamp_replaced") => {
-                |action| matches!(action, Action::Call(_, Call::UploadPaidTwice))
-            }
-            Some(_) => |action| matches!(action.kind(), "upload" | "flush"),
-        };
-        actions.retain(|action| Self::fair_group(action).is_some() || is_relevant(action));
-    }
 
     fn kind(action: &Action) -> &'static str {
         action.kind()
@@ -400,6 +319,89 @@ impl World for Cluster {
 
     fn events(&self, action: &Action, events: &mut Events) {
         view::events(*action, events);
+    }
+}
+
+impl Walked for Cluster {
+    const NAME: &'static str = "pullsync/walks";
+    const WALKS: u64 = 650;
+    const DEPTH: usize = 300;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "chunks",
+            default: 40,
+            range: 4..=250,
+        },
+        Size {
+            name: "max_page",
+            default: 10,
+            range: 4..=50,
+        },
+        Size {
+            name: "replicas",
+            default: 5,
+            range: 2..=5,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
+    const VARIANTS: &'static [Variant] = &[
+        Variant::mutant(
+            "snapshot_trusted",
+            &[SEALED_IMPLIES_PRESENT.name],
+            SNAPSHOT_TRUSTED,
+        ),
+        Variant::mutant(
+            "versions_ignored",
+            &[VERSIONS_CONVERGE.name],
+            "A puller never wants an address that it holds, so it misses a payload that is published later.",
+        ),
+        Variant::mutant(
+            "stamp_replaced",
+            &[UPLOADS_KEPT.name],
+            "The stamp of a second batch replaces the first one, so peers that accept only the first reject the chunk.",
+        ),
+        Variant::mutant(
+            "fetched_from_every_peer",
+            &[FETCHED_FROM_ONE_PEER.name],
+            "A puller wants a chunk from every peer that offers it before it is stored.",
+        ),
+    ];
+
+    fn initial(setup: &Setup) -> Vec<Self> {
+        let mut all = Vec::new();
+        for replicas in 2..=setup.size("replicas") {
+            let cluster =
+                |max_page| Cluster::new(replicas, setup.size("chunks"), max_page, setup.variant);
+            all.push(cluster(3));
+            // A walk of a small cluster gets further on each link, so most configurations are small.
+            if replicas <= 3 {
+                all.extend([1, 2, setup.size("max_page"), 4].map(cluster));
+            }
+            if replicas == 3 {
+                all.extend([2, 4].map(|max_page| cluster(max_page).with_clone()));
+            }
+        }
+        all
+    }
+
+    fn actions(&self, actions: &mut Vec<Action>) {
+        self.list_actions(actions);
+        // Most other events delay a variant's counterexample, or reveal the bug of another variant.
+        let is_relevant: fn(&Action) -> bool = match self.variant {
+            None => return,
+            Some("snapshot_trusted") => |action| matches!(action.kind(), "backup" | "restore"),
+            Some("versions_ignored") => |action| {
+                matches!(
+                    action,
+                    Action::Call(_, Call::Upload(1) | Call::Republish(_, Publication::Newer))
+                )
+            },
+            Some("stamp_replaced") => {
+                |action| matches!(action, Action::Call(_, Call::UploadPaidTwice))
+            }
+            Some(_) => |action| matches!(action.kind(), "upload" | "flush"),
+        };
+        actions.retain(|action| Self::fair_group(action).is_some() || is_relevant(action));
     }
 
     fn is_current(&self) -> bool {

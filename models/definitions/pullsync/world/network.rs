@@ -9,7 +9,7 @@ use super::Cluster;
 use super::action::{Forgery, Lane, Request};
 use super::properties::EXCHANGES_END;
 use super::space::{INVALID, Names, check_codec};
-use crate::sampled::{Violation, Witnessed, require};
+use crate::world::{Violation, Witnessed, require};
 
 /// The maximum number of broken connections to one peer that a node has yet to notice.
 const MAX_LINGERING: usize = 2;

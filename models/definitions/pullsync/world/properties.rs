@@ -10,7 +10,7 @@ use super::network::{host_of, opener, other_end};
 use super::space::{BINS, Names, order};
 use crate::cluster::letter;
 use crate::comparisons::comparison;
-use crate::sampled::{Requirement, Violation, require};
+use crate::world::{Requirement, Violation, require};
 
 pub(super) const SEALED_IMPLIES_PRESENT: Requirement = Requirement {
     name: "sealed_implies_present",

@@ -13,7 +13,7 @@ use super::properties::{
 };
 use super::space::{BINS, Names};
 use super::store::{Store, Write};
-use crate::sampled::{Violation, Witnessed, require};
+use crate::world::{Violation, Witnessed, require};
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Pulling {

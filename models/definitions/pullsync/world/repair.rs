@@ -4,7 +4,7 @@ use super::Cluster;
 use super::properties::REPAIR_RESTORES;
 use super::space::bin_at;
 use crate::cluster::letter;
-use crate::sampled::{Violation, require};
+use crate::world::{Violation, require};
 
 impl Cluster {
     /// Stops requiring that the running searches find every chunk.

@@ -15,8 +15,8 @@ use super::properties::{CHUNKS_SURVIVE, MATCHES_STORE};
 use super::space::{FOREIGN_BATCH, Names, batches};
 use super::store::{Access, Store};
 use super::tables::{Contents, Damaged};
-use crate::sampled::{Violation, require};
 use crate::shared::Shared;
+use crate::world::{Violation, require};
 
 impl Cluster {
     /// Replaces a node's process. Its peers have yet to notice that their connections are gone.

@@ -9,7 +9,7 @@ use concord_systems::pullsync::{Input, Message, Output};
 use super::host::Observed;
 use super::properties::{ANSWERS_REQUESTS, DELIVERS_WANTED, MATCHES_STORE, REGISTRY_EXACT};
 use super::space::{Names, OVERSIZED};
-use crate::sampled::{Violation, Witnessed, require};
+use crate::world::{Violation, Witnessed, require};
 
 /// The maximum number of pending cancels per peer.
 pub(super) const PENDING_CANCELS: usize = 2;

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::properties::CODEC_ROUND_TRIP;
 use crate::cluster::letter;
-use crate::sampled::{Violation, require};
+use crate::world::{Violation, require};
 
 pub(super) const BINS: u8 = 4;
 

@@ -17,8 +17,8 @@ use super::properties::{IDS_UNIQUE, INTERVALS_NORMAL, MATCHES_STORE};
 use super::space::{CORRUPT, Names, OVERSIZED, batch, bin_at, is_valid, stamp_of};
 use super::tables::{Contents, Refusal, Sealed};
 use super::versions::Summary;
-use crate::sampled::{Violation, require};
 use crate::shared::Shared;
+use crate::world::{Violation, require};
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Store {

@@ -8,7 +8,7 @@ use concord_systems::pullsync::{Input, Message, Output};
 use super::host::Observed;
 use super::properties::{FETCHED_FROM_ONE_PEER, SLOW_PEER_ISOLATED, TOPMOST_BACKED};
 use super::space::{Names, show_peer};
-use crate::sampled::{Violation, require};
+use crate::world::{Violation, require};
 
 /// The number of timer periods for which a puller must wait for a chunk before it asks a second peer.
 const TIMEOUT_PERIODS: u8 = 4;

@@ -1,0 +1,269 @@
+//! The model of a world, whose schedule is that of the walks or of a preset.
+
+use std::fmt::{self, Debug};
+
+use serde::{Serialize, Serializer};
+use serde_json::Value;
+use stateright::Model;
+
+use super::preset::Progress;
+use super::{Requirement, Setup, Violation, Witnessed, World};
+use crate::check::Check;
+use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
+use crate::comparisons::Agreement;
+use crate::view::{Events, Observable, Reader, View};
+
+/// Decides where a world starts, and which of its actions can follow.
+pub(super) trait Schedule<W: World>: Send + Sync {
+    fn initial(&self, setup: &Setup) -> Vec<State<W>>;
+
+    fn actions(&self, setup: &Setup, state: &State<W>, actions: &mut Vec<W::Action>);
+
+    /// Takes one of these actions with [`State::step`].
+    fn step(&self, setup: &Setup, state: &mut State<W>, action: W::Action);
+
+    fn kinds(&self) -> Vec<&'static str>;
+
+    /// Returns whether a check may leave some kinds of actions untaken.
+    fn are_kinds_optional(&self) -> bool {
+        false
+    }
+
+    /// Implements [`Checkable::requested_faults`].
+    fn requested_faults(&self, _: &Setup) -> Vec<(&'static str, Vec<&'static str>)> {
+        Vec::new()
+    }
+
+    /// Returns the restrictions beyond those of the world.
+    fn restrictions(&self, _: &Setup) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Implements [`Observable::is_current`].
+    fn is_current(&self, _initial: &W) -> bool {
+        true
+    }
+}
+
+pub(super) struct Explored<W> {
+    pub(super) setup: Setup,
+    pub(super) schedule: Box<dyn Schedule<W>>,
+}
+
+impl<W: World> Explored<W> {
+    /// Returns the check of the world's invariants and goals, and of these witnesses. It assumes no fairness yet.
+    pub(super) fn check(
+        self,
+        witnesses: &[(&'static str, &'static str)],
+        witness_of: &dyn Fn(&Requirement) -> Option<&'static str>,
+    ) -> Check<Self> {
+        let documented = |mut check: Check<Self>, requirement: &Requirement| {
+            if let Some(witness) = witness_of(requirement) {
+                check = check.witness(witness);
+            }
+            if !requirement.ids.is_empty() {
+                check = check.id(requirement.ids);
+            }
+            check.stated(requirement.statement)
+        };
+        // Stuttering lets the calls and the faults end at any time.
+        let mut check = Check::precompiled(self).may_stop();
+        for invariant in W::INVARIANTS {
+            check = check
+                .always(invariant.name, |_, state| {
+                    let violation = state.violation.as_ref();
+                    violation.is_none_or(|found| found.invariant != invariant.name)
+                })
+                .explains(|_, state| {
+                    let violation = state.violation.as_ref();
+                    violation.map_or_else(String::new, |found| found.text.clone())
+                })
+                // A violation ends its path, so `--property` must not hide it.
+                .required();
+            check = documented(check, invariant);
+        }
+        for (goal, condition) in W::GOALS {
+            check = check
+                .eventually_always(goal.name, |_, state| {
+                    state.has_ended() || condition(&state.world).is_ok()
+                })
+                .explains(|_, state| condition(&state.world).err().unwrap_or_default());
+            check = documented(check, goal);
+        }
+        for &(name, statement) in witnesses {
+            check = check
+                .sometimes(name, move |_, state| state.witnessed.0.contains(&name))
+                .stated(statement);
+        }
+        check
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct State<W> {
+    pub(super) world: W,
+    /// The calls and faults of a walk. This keeps them out of cycles, because the goals assume that they end.
+    pub(super) disturbances: u64,
+    pub(super) progress: Progress,
+    pub(super) witnessed: Witnessed,
+    violation: Option<Violation>,
+    agreement: Agreement,
+}
+
+impl<W: World> State<W> {
+    pub(super) fn new(world: W) -> Self {
+        State {
+            world,
+            disturbances: 0,
+            progress: Progress::default(),
+            witnessed: Witnessed::default(),
+            violation: None,
+            agreement: Agreement::InStep,
+        }
+    }
+
+    /// Takes an enabled action, and records its witnesses and its violation.
+    pub(super) fn step(&mut self, setup: &Setup, action: W::Action) {
+        self.witnessed = Witnessed::default();
+        let step = || self.world.step(action, &mut self.witnessed);
+        self.violation = setup.comparisons.step(&mut self.agreement, step);
+        if let Some(Violation { invariant, .. }) = &self.violation {
+            assert!(
+                W::INVARIANTS.iter().any(|known| known.name == *invariant),
+                "`{invariant}` is not declared"
+            );
+        }
+    }
+
+    fn displayed(&self) -> Value {
+        match self.agreement {
+            // The step that lost its reference may have left the world half changed.
+            Agreement::Lost => "a reference cannot follow the code".into(),
+            _ => self.world.displayed(),
+        }
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.violation.is_some() || self.agreement == Agreement::Lost
+    }
+}
+
+impl<W: World> Debug for State<W> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.displayed())
+    }
+}
+
+/// Writes only the displayed state, so that saved counterexamples do not depend on the layout of the cores.
+impl<W: World> Serialize for State<W> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.displayed().serialize(serializer)
+    }
+}
+
+impl<W: World> Model for Explored<W> {
+    type State = State<W>;
+    type Action = W::Action;
+
+    fn init_states(&self) -> Vec<State<W>> {
+        self.schedule.initial(&self.setup)
+    }
+
+    fn actions(&self, state: &State<W>, actions: &mut Vec<W::Action>) {
+        if !state.has_ended() {
+            self.schedule.actions(&self.setup, state, actions);
+        }
+    }
+
+    fn next_state(&self, last: &State<W>, action: W::Action) -> Option<State<W>> {
+        let mut next = last.clone();
+        self.schedule.step(&self.setup, &mut next, action);
+        Some(next)
+    }
+}
+
+impl<W: World> Checkable for Explored<W> {
+    fn bounds(&self) -> Bounds {
+        let sizes = self.setup.sizes.iter();
+        let bounds = checker::bounds(sizes.map(|(size, value)| (size.name, *value)));
+        self.setup.comparisons.add_to(bounds)
+    }
+
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        self.setup.changeable()
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        self.schedule.kinds()
+    }
+
+    fn kind_of(&self, action: &W::Action) -> &'static str {
+        W::kind(action)
+    }
+
+    fn is_optional(&self, _: &str) -> bool {
+        self.schedule.are_kinds_optional()
+    }
+
+    fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        self.schedule.requested_faults(&self.setup)
+    }
+
+    fn may_terminate(&self, _: &State<W>) -> bool {
+        // The goals decide whether a quiet state is acceptable.
+        true
+    }
+
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        let mut restrictions = self.schedule.restrictions(&self.setup);
+        restrictions.extend(self.setup.comparisons.restrictions(W::RESTRICTIONS));
+        restrictions
+    }
+
+    fn describe(&self, action: &W::Action) -> String {
+        action.to_string()
+    }
+
+    fn readable(&self, state: &State<W>) -> Value {
+        state.displayed()
+    }
+
+    fn mark(&self, action: &W::Action) -> Option<Mark> {
+        W::mark(action)
+    }
+
+    fn views(&self, state: &State<W>) -> Vec<(String, String)> {
+        View::of(self, state).texts()
+    }
+
+    fn claims(&self) -> Vec<Claim<Self>> {
+        // The properties capture their names, so `check` adds them as closures.
+        Vec::new()
+    }
+}
+
+impl<W: World> Observable for Explored<W> {
+    type Reading = W::Reading;
+
+    const ENDS_AT_VIOLATIONS: bool = true;
+
+    fn read(&self, state: &State<W>, nodes: &mut Reader<'_, W::Reading>) {
+        // The step that lost its reference may have left the world half changed.
+        if state.agreement != Agreement::Lost {
+            state.world.read(nodes);
+        }
+    }
+
+    fn events(&self, state: &State<W>, action: &W::Action, events: &mut Events) {
+        state.world.events(action, events);
+    }
+
+    fn is_current(&self, initial: &State<W>) -> bool {
+        self.schedule.is_current(&initial.world)
+    }
+
+    fn violation(&self, state: &State<W>) -> Option<String> {
+        let Violation { invariant, text } = state.violation.as_ref()?;
+        Some(format!("{invariant} is violated: {text}"))
+    }
+}
