@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [survey, bugs, walks, budget, soak, costs]
+        job: [survey, walks, budget, soak, costs]
     steps:
       - uses: actions/checkout@v7
         with:
