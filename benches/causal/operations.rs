@@ -27,7 +27,7 @@ const ARRAY: &str = "array of u64";
 
 type Buffer = CausalBuffer<usize>;
 
-/// The same messages for both sides, as they arrive at member 0, which sends nothing.
+/// The messages in the form of each side, as they arrive at member 0, which sends nothing.
 type Arrivals = [(Stamped<usize>, Message)];
 
 #[derive(Clone, Copy, PartialEq)]
@@ -62,7 +62,8 @@ fn history(members: usize, kind: Senders) -> Box<Arrivals> {
             buffer.restart(random.random());
         }
         let stamped = buffer.send(payload);
-        let (sender, clock) = (index + 1, buffer.clock().entries().to_vec());
+        let sender = index + 1;
+        let clock = buffer.clock().entries().to_vec();
         sent.push((
             stamped,
             Message {
@@ -215,7 +216,9 @@ fn add_trait<'a, L: DeserializeOwned>(
     value: &'a (impl Clone + PartialEq + Hash + Serialize),
 ) {
     let store = move || bincode::serialize(black_box(value)).expect("it serializes");
-    let (copy, hasher, bytes) = (value.clone(), RandomState::new(), store());
+    let copy = value.clone();
+    let hasher = RandomState::new();
+    let bytes = store();
     match operation {
         "clone" => rounds.add(name, move || black_box(value).clone()),
         "==" => rounds.add(name, move || assert!(*black_box(value) == copy)),

@@ -38,15 +38,15 @@ const PROBES: usize = 10_000;
 enum Shape {
     /// Up to 16 numbers each, which start 16 apart on average.
     Dense,
-    /// The same above 2^63.
+    /// Dense ranges above 2^63.
     DenseHuge,
-    /// The same in descending order.
+    /// Dense ranges in descending order.
     DenseDescending,
-    /// The same in 16 clusters that lie far apart.
+    /// Dense ranges in 16 clusters that lie far apart.
     Clustered,
     /// Single numbers that lie 1,000 apart on average.
     Sparse,
-    /// The same in ascending order.
+    /// Sparse numbers in ascending order.
     SparseAscending,
     /// Up to 1,000 numbers each, anywhere below 2^64.
     SparseHuge,
@@ -160,7 +160,7 @@ impl Set for RoaringTreemap {
     }
 }
 
-/// The same numbers in all four sets.
+/// Four implementations of one set of numbers.
 struct Sets {
     ours: IntervalSet,
     map: RangeMap,
@@ -210,7 +210,8 @@ fn probes(added: &[Range], others: &[Range]) -> Vec<Range> {
 
 /// Returns the gaps in a range, by one search for each gap and each range.
 fn blaze_gaps(set: &Blaze, within: Range) -> impl Iterator<Item = Range> {
-    let (mut next, last) = (Some(*within.start()), *within.end());
+    let mut next = Some(*within.start());
+    let last = *within.end();
     iter::from_fn(move || {
         loop {
             let from = next?;
@@ -326,7 +327,8 @@ fn measure_queries(survey: &mut Survey, input: &str, a: &Sets, probes: &[Range])
 }
 
 fn measure_pairs(survey: &mut Survey, input: &str, a: &Sets, others: &[Range]) {
-    let (b, few) = (&Sets::of(others), &Sets::of(&others[..3]));
+    let b = &Sets::of(others);
+    let few = &Sets::of(&others[..3]);
     let a = || black_box(a);
     row!(survey, "remove from a copy", input, FLOOR;
         CONCORD => changed(&a().ours, others, |set, range| set.remove(range.clone())),

@@ -130,7 +130,9 @@ fn pass(rounds: &mut Rounds<'_>, name: &'static str, queue: impl Queue, batch: u
 fn without_waiting(survey: &mut Survey) {
     let inbox = Concord::new(128);
     let locked = Locked::<ParkingLot>::new(128);
-    let (array, flume, channel) = (Array::new(128), Flume::new(128), AsyncChannel::new(128));
+    let array = Array::new(128);
+    let flume = Flume::new(128);
+    let channel = AsyncChannel::new(128);
     fn add<'a>(
         rounds: &mut Rounds<'a>,
         name: &'static str,

@@ -92,7 +92,8 @@ fn ready<Q: Awaited>(rounds: &mut Rounds<'_>, name: &'static str) {
 
 fn woken<Q: Awaited>(rounds: &mut Rounds<'_>, name: &'static str, tasks: usize) {
     rounds.add_timed(name, move |calls| {
-        let (queue, taken) = (Q::new(128), Cell::new(0));
+        let queue = Q::new(128);
+        let taken = Cell::new(0);
         let mut pool = Pool::waiting(&queue, tasks, &taken);
         let time = timed(|| {
             for number in 0..calls {
@@ -108,7 +109,8 @@ fn woken<Q: Awaited>(rounds: &mut Rounds<'_>, name: &'static str, tasks: usize) 
 /// Times a take that waits and is dropped, as by a timeout.
 fn dropped<Q: Awaited>(rounds: &mut Rounds<'_>, name: &'static str, tasks: usize) {
     rounds.add_timed(name, move |calls| {
-        let (queue, taken) = (Q::new(128), Cell::new(0));
+        let queue = Q::new(128);
+        let taken = Cell::new(0);
         let pool = Pool::waiting(&queue, tasks, &taken);
         let waker = &pool.tasks[0].1;
         timed(|| (0..calls).for_each(|_| assert!(poll_once(queue.take(), waker).is_pending())))
@@ -118,7 +120,8 @@ fn dropped<Q: Awaited>(rounds: &mut Rounds<'_>, name: &'static str, tasks: usize
 /// Times the whole life of a pool, whose tasks wait and then learn of the end.
 fn closed<Q: Awaited>(rounds: &mut Rounds<'_>, name: &'static str, tasks: usize, close: fn(&Q)) {
     rounds.add(name, move || {
-        let (queue, taken) = (Q::new(128), Cell::new(0));
+        let queue = Q::new(128);
+        let taken = Cell::new(0);
         let mut pool = Pool::waiting(&queue, tasks, &taken);
         close(&queue);
         assert_eq!(pool.run(), tasks, "{name}");

@@ -66,7 +66,8 @@ fn path(random: &mut ChaCha8Rng) -> String {
 /// About 110 bytes, in which long constant parts separate the varying ones.
 fn url(random: &mut ChaCha8Rng) -> String {
     let region = ["us-east-1", "eu-central-1", "ap-southeast-2"][zipf(3, random)];
-    let (account, object) = (zipf(5_000, random), random.random::<u64>());
+    let account = zipf(5_000, random);
+    let object = random.random::<u64>();
     format!(
         "https://storage.{region}.example.com/api/v2/accounts/{account}/buckets/default/objects/{object:016x}?alt=media"
     )

@@ -236,11 +236,9 @@ fn add<'a, T: Table + 'a>(
 /// Times the operations on all routes. No map does these faster than a `Vec`.
 fn whole(survey: &mut Survey, input: &str, routes: &[Route]) {
     const VEC: &str = <Vec<Route>>::NAME;
-    let (table, twin, list) = (
-        &RouteTable::of(routes),
-        &RouteTable::of(routes),
-        &Vec::of(routes),
-    );
+    let table = &RouteTable::of(routes);
+    let twin = &RouteTable::of(routes);
+    let list = &Vec::of(routes);
     let stored = &bincode::serialize(table).expect("it serializes");
     assert!(table.routes().eq(list) && bincode::serialize(list).is_ok_and(|it| it == *stored));
     let hasher = BuildHasherDefault::<DefaultHasher>::new();

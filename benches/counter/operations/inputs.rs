@@ -68,7 +68,8 @@ impl Input {
         let requests: Vec<usize> = (0..100_000).map(|_| random.sample(&popularity)).collect();
         let spell =
             |keys: &[String]| Vec::from_iter(requests.iter().map(|&index| keys[index].clone()));
-        let (present, absent) = (spell(&keys), spell(&absent));
+        let present = spell(&keys);
+        let absent = spell(&absent);
 
         let label = if kind == Keys::Url { "Zipf " } else { "" };
         let role = if writers > MAX_NODES {
@@ -90,7 +91,8 @@ impl Input {
             let is_dead = writers > MAX_NODES && writer > 0;
             let node = if is_dead { 0 } else { writer };
             let mut ours = PnCounters::new(&node.to_string(), generation(writer));
-            let (mut kit, mut crdts) = (Map::new(writer), Map::new(writer));
+            let mut kit = Map::new(writer);
+            let mut crdts = Map::new(writer);
             let mut keys = Vec::from_iter(&input.keys);
             keys.shuffle(&mut random);
             keys.truncate(if is_dead { size / 10 } else { size });

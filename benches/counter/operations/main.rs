@@ -178,7 +178,9 @@ fn exchanges(survey: &mut Survey, input: &Input) {
     for size in [1, BATCH] {
         let requests = || input.present.chunks(size).cycle();
         let relay = || {
-            let (mut a, mut b, mut requests) = (ours.clone(), peer(), requests());
+            let mut a = ours.clone();
+            let mut b = peer();
+            let mut requests = requests();
             // A replica whose keys keep growing has no cached order.
             a.increment("new", 1).expect("it is small");
             b.merge(&a.take_changes());
@@ -213,7 +215,8 @@ fn exchanges(survey: &mut Survey, input: &Input) {
     }
     // The baselines compare with the other's map in place, which a real peer would have to send.
     let catch_up = || {
-        let (mut a, b) = (ours.clone(), peer());
+        let mut a = ours.clone();
+        let b = peer();
         keys[..10].iter().for_each(|key| _ = a.increment(key, 1));
         assert_eq!(a.changes_since(&b.summary()).len(), 10);
         move || a.changes_since(&b.summary())

@@ -82,10 +82,12 @@ impl<'a> Search<'a> {
     fn passes(&mut self, start: &[u8]) -> bool {
         let equal_columns = COLUMNS - (self.code >> 56) as usize + 1;
         let [ours, theirs] = difference(self.key, start, equal_columns);
-        let passes = match ours == theirs {
-            false => ours > theirs,
-            true if self.is_inclusive => self.key >= start,
-            true => self.key > start,
+        let passes = if ours != theirs {
+            ours > theirs
+        } else if self.is_inclusive {
+            self.key >= start
+        } else {
+            self.key > start
         };
         if passes {
             self.code = ours;

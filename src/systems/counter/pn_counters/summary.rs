@@ -45,7 +45,7 @@ use super::{CounterDelta, KnownWriter, PnCounters, WriterId};
 #[serde(transparent)]
 pub struct CounterSummary(Vec<Progress>);
 
-/// What a replica has of one writer. A summary lists the writers in ascending order.
+/// A replica's knowledge of one writer's changes. A summary lists the writers in ascending order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Progress {

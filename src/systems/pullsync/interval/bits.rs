@@ -221,9 +221,10 @@ impl Bits {
         let last_pair = (old ^ new) >> (WORD - 1) & next;
         let pairs = (pairs(old) ^ pairs(new)).count_ones() as usize + last_pair as usize;
         let members = (old ^ new).count_ones() as usize;
-        self.count = match value {
-            true => self.count + members - pairs,
-            false => self.count + pairs - members,
+        self.count = if value {
+            self.count + members - pairs
+        } else {
+            self.count + pairs - members
         };
         members as u64
     }
