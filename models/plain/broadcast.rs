@@ -12,7 +12,7 @@
 //!
 //! These are the steps that an `Inbox` takes under its lock. A state cannot hold the inbox itself, because its clones
 //! share one queue. So two properties repeat the calls of each state on a new inbox, on one thread, with and without
-//! waiting tasks. Only the loom tests run its lock, its sleeping threads and its signals.
+//! waiting tasks. Only the loom tests run its lock and its sleeping threads.
 
 use std::fmt;
 use std::num::NonZeroU64;
@@ -23,7 +23,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
 use concord_broadcast::call::{Choice, Choices, Next, NextStep, Progress, Receive, ReceiveStep};
-use concord_broadcast::strategy::Strategies;
 use concord_broadcast::{Channel, Dequeued, Inbox};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
@@ -39,7 +38,7 @@ const MESSAGES: &str = "abcdefghijklmnopqrstuvwxyz";
 #[derive(Clone)]
 pub struct Broadcast {
     messages: Vec<char>,
-    strategies: Strategies,
+    has_bug: bool,
 }
 
 /// A state of the whole system.
@@ -57,7 +56,7 @@ pub struct State {
     left: Vec<char>,
     /// The length of the queue just before each drop.
     lengths_at_drops: Vec<usize>,
-    /// Whether a thread has appended to a closed queue, or closed it twice.
+    /// Whether a thread has appended to a closed queue.
     has_aborted: bool,
     /// The calls that have changed the queue, in the order of their first changes.
     calls: Vec<Call>,
@@ -84,7 +83,7 @@ impl Model for Broadcast {
     fn init_states(&self) -> Vec<State> {
         let calls = self.messages.iter().map(|&message| Receive::new(message));
         vec![State {
-            channel: Channel::new(capacity(), self.strategies),
+            channel: Channel::with_capacity(capacity()),
             producers: calls.map(Some).collect(),
             consumer: Some(Next::new()),
             entered: Vec::new(),
@@ -121,7 +120,17 @@ impl Model for Broadcast {
             Action::Producer(index, choice) => {
                 let call = state.producers[index].as_mut()?;
                 let receive = Call::Receive(self.messages[index]);
-                match call.advance(&mut state.channel, |_| choice) {
+                let progress = if self.has_bug
+                    && call.at() == ReceiveStep::Remove
+                    && state.channel.has_room()
+                    && let Some(message) = state.channel.remove_oldest()
+                {
+                    // The seeded bug: like upstream, the producer does not check again that the queue is full.
+                    Progress::Removed(message)
+                } else {
+                    call.advance(&mut state.channel, |_| choice)
+                };
+                match progress {
                     Progress::Blocked => return None,
                     Progress::Appended => {
                         state.entered.push(self.messages[index]);
@@ -129,7 +138,7 @@ impl Model for Broadcast {
                             state.calls.push(receive);
                         }
                     }
-                    Progress::Removed(Some(message)) => {
+                    Progress::Removed(message) => {
                         let length = state.entered.len() - state.left.len();
                         state.lengths_at_drops.push(length);
                         state.left.push(message);
@@ -145,12 +154,11 @@ impl Model for Broadcast {
                 match call.advance(&mut state.channel, None, |_| choice) {
                     Progress::Blocked | Progress::Parked => return None,
                     Progress::Done(Ok(taken)) => {
-                        state.left.extend(taken.message);
-                        state.calls.extend(taken.dequeued().map(Call::Take));
+                        state.left.push(taken.message);
+                        state.calls.push(Call::Take(taken));
                         state.consumer = Some(Next::new());
                     }
                     Progress::Done(Err(_)) => state.consumer = None,
-                    Progress::Aborted(_) => state.has_aborted = true,
                     _ => {}
                 }
             }
@@ -179,7 +187,6 @@ impl Model for Broadcast {
                 format!("producer {index}: {event}")
             }
             Action::Consumer(_) => match (state.consumer.as_ref()?.at(), left) {
-                _ if next.has_aborted => "consumer: aborts, because the queue is closed".into(),
                 (_, Some(message)) => format!("consumer: takes {message}"),
                 (NextStep::Lock, _) => "consumer: locks".into(),
                 (NextStep::Close, _) => "consumer: closes the queue".into(),
@@ -210,6 +217,9 @@ impl Model for Broadcast {
             Property::<Self>::always("bounded", |_, state| {
                 state.channel.pending().len() <= CAPACITY
             }),
+            Property::<Self>::always("end_comes_last", |_, state| {
+                state.consumer.is_some() || state.channel.is_empty()
+            }),
             Property::<Self>::always("no_abort", |_, state| !state.has_aborted),
             Property::<Self>::always("inbox_agrees", |_, state| inbox_agrees(state)),
             Property::<Self>::always("message_wakes_one", |_, state| message_wakes_one(state)),
@@ -223,15 +233,8 @@ impl Model for Broadcast {
 impl Broadcast {
     /// Returns the model of a channel with `producers`, with or without upstream's bug.
     pub fn new(producers: usize, has_bug: bool) -> Self {
-        let mut strategies = Strategies::CORRECT;
-        if has_bug {
-            strategies.overflow = Strategies::UPSTREAM.overflow;
-        }
         let messages = MESSAGES[..producers].chars().collect();
-        Self {
-            messages,
-            strategies,
-        }
+        Self { messages, has_bug }
     }
 }
 
@@ -363,7 +366,7 @@ pub fn check(model: Broadcast) -> usize {
 
 #[test]
 fn channel_drops_only_the_oldest_of_a_full_queue() {
-    assert_eq!(check(Broadcast::new(DEFAULT_SIZE, false)), 2111);
+    assert_eq!(check(Broadcast::new(DEFAULT_SIZE, false)), 2363);
 }
 
 #[test]

@@ -243,20 +243,13 @@ fn first_release(name: &str) -> String {
 #[test]
 fn first_release_counterexamples_are_still_confirmed() {
     let files = [
-        "broadcast-capacity_one-upstream-no_phantom",
         "catalog-deltas-split_without_delta-delta_log_contiguous",
         "stats-documented-total_loss-sum_of_nodes",
     ];
-    let [broadcast, catalog, stats] = &files.map(first_release);
-    let ran = concord(
-        &["rerun", broadcast, catalog, stats, "--states", "none"],
-        b"",
-    );
+    let [catalog, stats] = &files.map(first_release);
+    let ran = concord(&["rerun", catalog, stats, "--states", "none"], b"");
     assert_eq!(ran.code, 0, "{ran:?}");
-    assert!(
-        ran.output.contains("BRC-S9: Every Next call returns"),
-        "{ran:?}"
-    );
+    assert!(ran.output.contains("STA-S5: Once all nodes are"), "{ran:?}");
 }
 
 #[test]

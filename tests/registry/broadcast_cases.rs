@@ -1,17 +1,11 @@
-//! Tests the broadcaster's scenarios (spec 5): the outcomes that each must reach, and the bugs that each must catch.
+//! Tests the broadcaster's scenarios (spec 5): the outcomes that each must reach.
 
 use std::collections::BTreeSet;
 
-use concord::systems::broadcast::Receipt;
-use concord::systems::broadcast::call::{Abort, Choice};
-use concord::systems::broadcast::strategy::{Close, Overflow, Publication, Strategies, Waiting};
-
 use concord::models::broadcast::cases::{
-    ALL, Case, Outcomes, Returned, TWO_WAIT, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9,
-    outcomes,
+    ALL, Case, Choice, Outcomes, Returned, TWO_WAIT, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C,
+    W8D, W9, outcomes,
 };
-
-const CORRECT: Strategies = Strategies::CORRECT;
 
 /// The select cases in the shell's order of preference.
 const SHELL: [Choice; 5] = [
@@ -28,8 +22,8 @@ fn texts(outcomes: &Outcomes) -> BTreeSet<String> {
 }
 
 #[track_caller]
-fn assert_ends_in(case: Case, strategies: Strategies, expected: &[&str]) {
-    let found = texts(&outcomes(&case, strategies, &[]));
+fn assert_ends_in(case: Case, expected: &[&str]) {
+    let found = texts(&outcomes(&case, &[]));
     let expected: BTreeSet<_> = expected.iter().map(|text| (*text).to_owned()).collect();
     assert_eq!(found, expected, "{}", case.name);
 }
@@ -41,14 +35,12 @@ fn outcomes_match_the_snapshot_that_loom_reads() {
     let task = [Choice::Data, Choice::Caller, Choice::Parent];
     let mut lines = Vec::new();
     for case in ALL.iter().chain([&TWO_WAIT]) {
-        for (name, strategies) in [("reference", Strategies::UPSTREAM), ("remedied", CORRECT)] {
-            for (drive, order) in [("Thread", &[][..]), ("Task", &task)] {
-                let outcomes = outcomes(case, strategies, order);
-                let texts = texts(&outcomes);
-                assert_eq!(texts.len(), outcomes.ended.len(), "two outcomes read alike");
-                lines.push(format!("{} {name} {drive}", case.name));
-                lines.extend(texts.iter().map(|text| format!("  {text}")));
-            }
+        for (drive, order) in [("Thread", &[][..]), ("Task", &task)] {
+            let outcomes = outcomes(case, order);
+            let texts = texts(&outcomes);
+            assert_eq!(texts.len(), outcomes.ended.len(), "two outcomes read alike");
+            lines.push(format!("{} {drive}", case.name));
+            lines.extend(texts.iter().map(|text| format!("  {text}")));
         }
     }
     insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
@@ -62,23 +54,21 @@ fn full_queue_delivers_or_drops_the_old_message() {
         "a: queued | b: 1 | dropped 0, rejected 0, pending [2]",
         "a: queued, oldest dropped | b: 2 (1 missed) | dropped 1, rejected 0, pending []",
     ];
-    assert_ends_in(W1, CORRECT, &expected);
+    assert_ends_in(W1, &expected);
 }
 
 #[test]
 fn message_of_the_later_receive_is_never_lost() {
-    for strategies in [CORRECT, Strategies::UPSTREAM] {
-        for outcome in outcomes(&W2, strategies, &[]).ended {
-            let calls = outcome.calls.iter().flatten();
-            let taken = calls.filter_map(|returned| match returned {
-                Returned::Taken(Ok(taken)) => taken.message,
-                _ => None,
-            });
-            let kept: BTreeSet<u8> = taken.chain(outcome.pending.iter().copied()).collect();
-            // Of three messages, only the first is dropped, or the first two in either order.
-            assert!(kept.contains(&2) || kept.contains(&3), "{outcome}");
-            assert_eq!(outcome.dropped as usize + kept.len(), 3, "{outcome}");
-        }
+    for outcome in outcomes(&W2, &[]).ended {
+        let calls = outcome.calls.iter().flatten();
+        let taken = calls.filter_map(|returned| match returned {
+            Returned::Taken(Ok(taken)) => Some(taken.message),
+            _ => None,
+        });
+        let kept: BTreeSet<u8> = taken.chain(outcome.pending.iter().copied()).collect();
+        // Of three messages, only the first is dropped, or the first two in either order.
+        assert!(kept.contains(&2) || kept.contains(&3), "{outcome}");
+        assert_eq!(outcome.dropped as usize + kept.len(), 3, "{outcome}");
     }
 }
 
@@ -87,17 +77,14 @@ fn queue_drained_under_the_lock_takes_the_new_message() {
     let drained = "a: queued | b: 1, 2 | dropped 0, rejected 0, pending [3]";
     let dropped =
         "a: queued, oldest dropped | b: 2 (1 missed), 3 | dropped 1, rejected 0, pending []";
-    assert_ends_in(W3, CORRECT, &[drained, dropped]);
+    assert_ends_in(W3, &[drained, dropped]);
 }
 
 #[test]
-fn only_upstream_drops_despite_free_capacity() {
+fn message_is_dropped_only_from_a_full_queue() {
     let kept = "a: queued | b: 1 | dropped 0, rejected 0, pending [2, 3]";
     let needed = "a: queued, oldest dropped | b: 2 (1 missed) | dropped 1, rejected 0, pending [3]";
-    assert_ends_in(W4, CORRECT, &[kept, needed]);
-    let needless = "a: queued, oldest dropped | b: 1 | dropped 1, rejected 0, pending [3]";
-    let needed = "a: queued, oldest dropped | b: 2 | dropped 1, rejected 0, pending [3]";
-    assert_ends_in(W4, Strategies::UPSTREAM, &[kept, needless, needed]);
+    assert_ends_in(W4, &[kept, needed]);
 }
 
 #[test]
@@ -105,23 +92,23 @@ fn cancelled_receive_is_queued_or_rejected() {
     let full = [
         "a: queued | b: done | c: 1 | dropped 0, rejected 0, pending [2]",
         "a: queued, oldest dropped | b: done | c: 2 (1 missed) | dropped 1, rejected 0, pending []",
-        "a: queued, oldest dropped | b: done | c: ended | closed, dropped 1, rejected 0, pending [2]",
+        "a: queued, oldest dropped | b: done | c: 2 (1 missed) | closed, dropped 1, rejected 0, pending []",
         "a: rejected | b: done | c: 1 | dropped 0, rejected 1, pending []",
-        "a: rejected | b: done | c: ended | closed, dropped 0, rejected 1, pending [1]",
+        "a: rejected | b: done | c: 1 | closed, dropped 0, rejected 1, pending []",
     ];
-    assert_ends_in(W5, CORRECT, &full);
+    assert_ends_in(W5, &full);
     let empty = [
         "a: queued | b: done | c: 1 | dropped 0, rejected 0, pending []",
-        "a: queued | b: done | c: ended | closed, dropped 0, rejected 0, pending [1]",
+        "a: queued | b: done | c: 1 | closed, dropped 0, rejected 0, pending []",
         "a: rejected | b: done | c: ended | closed, dropped 0, rejected 1, pending []",
     ];
-    assert_ends_in(W6, CORRECT, &empty);
+    assert_ends_in(W6, &empty);
 }
 
 #[test]
 fn both_concurrent_next_calls_see_the_close() {
     let closed = "a: ended | b: ended | closed, dropped 0, rejected 0, pending []";
-    assert_ends_in(W7, CORRECT, &[closed]);
+    assert_ends_in(W7, &[closed]);
 }
 
 #[test]
@@ -136,62 +123,26 @@ fn no_wake_up_is_lost() {
             format!("a: ended | b: done, ended | closed, {nothing}"),
         ),
     ] {
-        assert_ends_in(case, CORRECT, &[&expected]);
+        assert_ends_in(case, &[&expected]);
     }
 }
 
 #[test]
 fn blocked_publication_blocks_no_other_call() {
-    let found = texts(&outcomes(&W9, CORRECT, &[]));
-    let rejected =
-        "a: done | b: rejected | c: done, ended | closed, dropped 0, rejected 1, pending [1]";
+    let found = texts(&outcomes(&W9, &[]));
+    let rejected = "a: done | b: rejected | c: done, 1 | closed, dropped 0, rejected 1, pending []";
     assert!(found.contains(rejected), "{found:?}");
 }
 
 #[test]
 fn fixed_choice_order_yields_a_subset_of_outcomes() {
     for case in ALL {
-        let any = outcomes(&case, CORRECT, &[]);
-        let one = outcomes(&case, CORRECT, &SHELL);
+        let any = outcomes(&case, &[]);
+        let one = outcomes(&case, &SHELL);
         assert!(one.ended.is_subset(&any.ended), "{}", case.name);
         assert!(!one.ended.is_empty(), "{}", case.name);
     }
-    // Cancelled with a message pending, the shell delivers it.
-    let ended = |order| outcomes(&W6, CORRECT, order).ended.len();
+    // Cancelled with a message pending, the shell delivers it before it closes the queue.
+    let ended = |order| outcomes(&W6, order).ended.len();
     assert_eq!((ended(&[]), ended(&SHELL)), (3, 2));
-}
-
-#[test]
-fn mutants_are_killed_by_their_cases() {
-    let stuck = |case: Case, change: fn(&mut Strategies)| {
-        let mut strategies = CORRECT;
-        change(&mut strategies);
-        outcomes(&case, strategies, &[]).stuck
-    };
-    let waits = |case, change| stuck(case, change).iter().any(|o| o.aborted.is_none());
-    let aborts = |case, change, abort| stuck(case, change).iter().any(|o| o.aborted == Some(abort));
-    assert!(waits(W3, |s| s.overflow = Overflow::OldestBlocking));
-    assert!(waits(W8A, |s| s.waiting = Waiting::Unchecked));
-    assert!(waits(W9, |s| s.publication = Publication::Locked));
-    let append = Abort::AppendToClosed;
-    assert!(aborts(W5, |s| s.close = Close::Unlocked, append));
-    assert!(aborts(
-        W7,
-        |s| s.close = Close::Repeated,
-        Abort::ClosedTwice
-    ));
-
-    let newest = Strategies {
-        overflow: Overflow::Newest,
-        ..CORRECT
-    };
-    let lost = Returned::Received(Receipt::DroppedNewest);
-    let mut found = outcomes(&W2, newest, &[]).ended.into_iter();
-    assert!(found.any(|outcome| outcome.calls.concat().contains(&lost)));
-    let unlocked = Strategies {
-        overflow: Overflow::OldestUnlocked,
-        ..CORRECT
-    };
-    let mut found = outcomes(&W2, unlocked, &[]).ended.into_iter();
-    assert!(found.any(|outcome| outcome.pending.len() > 1));
 }

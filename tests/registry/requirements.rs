@@ -22,7 +22,7 @@ An empty cell means that there is no such evidence.
 const LOOM: &[(&str, &str)] = &[
     (
         "broadcast/cases",
-        "BRC-S1 BRC-S2 BRC-S3 BRC-S4 BRC-S5 BRC-S6 BRC-S7 BRC-S8 BRC-S9 BRC-S10 BRC-L1 BRC-L2 BRC-L3",
+        "BRC-S1 BRC-S2 BRC-S3 BRC-S4 BRC-S5 BRC-S6 BRC-S7 BRC-S8 BRC-S9 BRC-S10 BRC-S11 BRC-L1 BRC-L2 BRC-L3",
     ),
     ("broadcast/dropped", "BRC-L2"),
     ("catalog/accesses", "load_accounting"),

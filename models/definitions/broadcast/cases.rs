@@ -6,9 +6,8 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use concord_systems::broadcast::call::Choice;
+pub use concord_systems::broadcast::call::Choice;
 use concord_systems::broadcast::machine::StateLayout as _;
-use concord_systems::broadcast::strategy::Strategies;
 use stateright::Model as _;
 
 use super::program;
@@ -29,8 +28,8 @@ pub struct Outcomes {
 ///
 /// # Panics
 /// Panics if the scenario has more than 2^20 states.
-pub fn outcomes(case: &Case, strategies: Strategies, order: &[Choice]) -> Outcomes {
-    let threads = Threads::of(case, strategies, order);
+pub fn outcomes(case: &Case, order: &[Choice]) -> Outcomes {
+    let threads = Threads::of(case, order);
     let mut outcomes = Outcomes::default();
     let mut seen = HashSet::new();
     let mut open = threads.init_states();
@@ -49,11 +48,10 @@ pub fn outcomes(case: &Case, strategies: Strategies, order: &[Choice]) -> Outcom
 }
 
 impl Threads {
-    fn of(case: &Case, strategies: Strategies, order: &[Choice]) -> Self {
+    fn of(case: &Case, order: &[Choice]) -> Self {
         let programs = case.threads.iter().map(|calls| program("", calls, false));
         Self {
             capacity: case.capacity,
-            strategies,
             programs: programs.collect(),
             pending: case.pending.to_vec(),
             cancelled: case.cancelled,
@@ -61,6 +59,7 @@ impl Threads {
             order: order.to_vec(),
             keeps_returns: true,
             fair: true,
+            drops_with_room: false,
         }
     }
 }

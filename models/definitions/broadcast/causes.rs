@@ -91,11 +91,11 @@ pub(super) fn changed_after_close(
     )
 }
 
-pub(super) fn phantom(threads: &Threads, states: &[Process], actions: &[Action]) -> String {
+pub(super) fn ended_early(threads: &Threads, states: &[Process], actions: &[Action]) -> String {
     format!(
-        "the {}'s Next returned success without a message, expected an error: {}",
+        "the {}'s Next reports the end, but {}",
         actor(threads, actions),
-        queue_text(last_step(states).0)
+        queue_text(last_step(states).1)
     )
 }
 
@@ -122,7 +122,7 @@ pub(super) fn wrong_loss_count(_: &Threads, states: &[Process], actions: &[Actio
     let cause = outputs.into_iter().find_map(|output| match output {
         Output::Taken(_, Ok(taken)) => Some(format!(
             "Next returned message {} and reported {} dropped since the previous one, expected {}",
-            taken.message?,
+            taken.message,
             taken.missed,
             oracle::missed(&before.history.events)
         )),

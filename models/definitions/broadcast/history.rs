@@ -1,8 +1,8 @@
 //! The history variables of the broadcaster's properties: the fate of every message, and the effects of the last step.
 
-use concord_systems::broadcast::call::{NextStep, ReceiveStep, Taken};
+use concord_systems::broadcast::call::{NextStep, ReceiveStep};
 use concord_systems::broadcast::machine::{Call, CallId, Output, StateLayout as _};
-use concord_systems::broadcast::{Receipt, Stop};
+use concord_systems::broadcast::{Dequeued, Receipt, Stop};
 use serde::Serialize;
 
 use crate::processes::{Part, Parts};
@@ -22,8 +22,8 @@ pub(super) struct History {
 /// An observation about one step of the broadcaster, which properties test. The first six are violations.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fact {
-    /// A `Next` call returned neither a message nor an error.
-    Phantom,
+    /// A `Next` call reported the end while the queue was open or held a message.
+    EndedEarly,
     /// A `Receive` call ended before cancellation and close, but its message is neither queued nor consumed. Or it
     /// dropped another message than the oldest.
     NewestLost,
@@ -49,8 +49,8 @@ pub(super) enum Fact {
     RejectedByCancellation,
     /// A `Next` call returned a message after the broadcaster was cancelled.
     DeliveredAfterCancel,
-    /// A `Next` call reported the cancellation while a message was still queued.
-    WithheldAfterCancel,
+    /// A `Next` call closed the queue, and returned a message that was still in it.
+    DeliveredWhileClosing,
     /// A `Next` call reported that messages were dropped.
     ToldOfLosses,
     /// A `Next` call closed a queue that was already closed.
@@ -161,7 +161,7 @@ impl History {
         message: impl Fn(CallId) -> Option<u8>,
     ) {
         match output {
-            Output::Removed(_, Some(message)) => {
+            Output::Removed(_, message) => {
                 self.became(*message, Fate::Dropped);
                 let has_room = pending(last) < last.channel().capacity();
                 self.seen.add(Fact::DroppedWithRoom, has_room);
@@ -173,19 +173,23 @@ impl History {
                     self.note_received(next, message, *receipt);
                 }
             }
-            Output::Taken(_, Ok(taken)) => self.note_taken(next, *taken),
-            Output::Taken(_, Err(Stop::Cancelled | Stop::Ended)) => {
-                self.seen.add(Fact::WithheldAfterCancel, pending(next) > 0);
+            Output::Taken(call, Ok(taken)) => {
+                let was_closing =
+                    matches!(last.call(*call), Some(Call::Next(call, _)) if call.is_closing());
+                self.seen.add(Fact::DeliveredWhileClosing, was_closing);
+                self.note_taken(next, *taken);
+            }
+            Output::Taken(_, Err(Stop::Ended)) => {
+                let is_early = pending(next) > 0 || !next.channel().is_closed();
+                self.seen.add(Fact::EndedEarly, is_early);
             }
             _ => {}
         }
     }
 
     fn note_received(&mut self, next: &State, message: u8, receipt: Receipt) {
-        match receipt {
-            Receipt::Rejected => self.became(message, Fate::Rejected),
-            Receipt::DroppedNewest => self.became(message, Fate::Dropped),
-            Receipt::Queued | Receipt::DroppedOldest => {}
+        if receipt == Receipt::Rejected {
+            self.became(message, Fate::Rejected);
         }
         let channel = next.channel();
         let is_over = channel.is_cancelled() || channel.is_closed();
@@ -194,13 +198,9 @@ impl History {
         self.seen.add(Fact::NewestLost, !is_over && !is_kept);
     }
 
-    fn note_taken(&mut self, next: &State, taken: Taken<u8>) {
-        let Some(message) = taken.message else {
-            self.seen.add(Fact::Phantom, true);
-            return;
-        };
+    fn note_taken(&mut self, next: &State, taken: Dequeued<u8>) {
         let is_told = taken.missed == oracle::missed(&self.events);
-        self.became(message, Fate::Taken);
+        self.became(taken.message, Fate::Taken);
         let seen = &mut *self.seen;
         seen.add(Fact::Mistold, !is_told);
         seen.add(Fact::ToldOfLosses, taken.missed > 0);

@@ -6,6 +6,7 @@
 pub mod cases;
 mod causes;
 mod history;
+pub mod inbox;
 mod oracle;
 mod properties;
 mod scenarios;
@@ -19,8 +20,6 @@ pub mod walks;
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::strategy::Strategies;
-
 use crate::check::Check;
 use crate::checker::Checkable;
 use crate::registry::{Budget, Precompiled};
@@ -28,7 +27,7 @@ use crate::view::{Broadcast, Observable};
 
 use properties::properties;
 use scenarios::{ONE, TWO};
-use variants::{dropped_with_room, variants};
+use variants::{dropped_with_room, unfair};
 
 pub use scenarios::{Call, Returned};
 pub use threads::{Action, End, Process, Program, Publications, Thread, Threads};
@@ -44,8 +43,12 @@ pub fn capacities() -> [Precompiled<impl Checkable>; 3] {
         Precompiled::new(name, check, variants)
     };
     [
-        model("broadcast/capacity_one", capacity_one, variants(ONE)),
-        model("broadcast/capacity_two", capacity_two, variants(TWO)),
+        model("broadcast/capacity_one", capacity_one, vec![unfair()]),
+        model(
+            "broadcast/capacity_two",
+            capacity_two,
+            vec![dropped_with_room()],
+        ),
         model(
             "broadcast/capacity_three",
             capacity_three,
@@ -98,7 +101,6 @@ fn loops(capacity: NonZeroU64, pending: &[u8], senders: [&[u8]; 2]) -> Threads {
     };
     Threads {
         capacity,
-        strategies: Strategies::CORRECT,
         programs: vec![
             program("consumer", &[Call::Next], true),
             program("other consumer", &[Call::Next], true),
@@ -113,6 +115,7 @@ fn loops(capacity: NonZeroU64, pending: &[u8], senders: [&[u8]; 2]) -> Threads {
         order: Vec::new(),
         keeps_returns: false,
         fair: true,
+        drops_with_room: false,
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
     };
     vec![
         Claim::always("no_panic", |_, process| process.core.aborted().is_none())
-            .stated("No interleaving appends to a closed queue or closes it twice.")
+            .stated("No interleaving appends to a closed queue.")
             .explains_path(causes::panic)
             .id("BRC-S1")
             .witness("rejected_by_closed"),
@@ -73,7 +73,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         })
         .stated("Next returns only received messages, and each at most once.")
         .explains(causes::wrong_output)
-        .id("BRC-S5")
+        .id("BRC-S5 BRC-S9")
         .witness("several_returned"),
         invariant!(
             "accounting",
@@ -96,11 +96,6 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         .explains_path(causes::changed_after_close)
         .id("BRC-S8")
         .witness("rejected_by_closed"),
-        never!("no_phantom", Phantom)
-            .stated("Every Next call returns either a message or an error.")
-            .explains_path(causes::phantom)
-            .id("BRC-S9")
-            .witness("called_after_close"),
         Claim::always("close_needs_cancel", |_, process| {
             let channel = process.core.channel();
             !channel.is_closed() || channel.is_cancelled()
@@ -109,6 +104,11 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         .explains(causes::closed_early)
         .id("BRC-S10")
         .witness("woken_by_cancel"),
+        never!("end_comes_last", EndedEarly)
+            .stated("A Next call reports the end only if the queue is closed and empty.")
+            .explains_path(causes::ended_early)
+            .id("BRC-S11")
+            .witness("delivered_while_closing"),
         never!("losses_told", Mistold)
             .stated(
                 "A Next call that returns a message reports how many messages were dropped since \
@@ -195,7 +195,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             })
         })
         .id("BRC-L4")
-        .witness("pending_withheld_after_cancel"),
+        .witness("called_after_close"),
         Claim::sometimes("overflowed", |_, process| account(process).dropped > 0)
             .stated("A message was dropped because the queue was full."),
         Claim::sometimes("several_returned", |_, process| {
@@ -245,8 +245,8 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         .stated("One thread's publication blocks forever, and all other threads have ended."),
         saw!("pending_delivered_after_cancel", DeliveredAfterCancel)
             .stated("A message was returned after the broadcaster was cancelled."),
-        saw!("pending_withheld_after_cancel", WithheldAfterCancel)
-            .stated("A Next call reported the cancellation while a message was still queued."),
+        saw!("delivered_while_closing", DeliveredWhileClosing)
+            .stated("A Next call closed the queue, and returned a message that was still in it."),
     ]
 }
 
@@ -353,9 +353,7 @@ fn drained_before_removal(_: &Threads, process: &Process) -> bool {
 fn receive_waits_for_mutex(_: &Threads, process: &Process) -> bool {
     let mut calls = process.core.calls();
     let channel = process.core.channel();
-    calls.any(|(_, call)| {
-        matches!(call, Call::Receive(receive) if receive.is_blocked(channel) && !receive.holds_mutex())
-    })
+    calls.any(|(_, call)| matches!(call, Call::Receive(receive) if receive.is_blocked(channel)))
 }
 
 fn next_waits_to_close(_: &Threads, process: &Process) -> bool {

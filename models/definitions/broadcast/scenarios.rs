@@ -5,8 +5,8 @@
 use std::fmt;
 use std::num::NonZeroU64;
 
-use concord_broadcast::call::{Abort, Taken};
-use concord_broadcast::{Receipt, Stop};
+use concord_broadcast::call::Abort;
+use concord_broadcast::{Dequeued, Receipt, Stop};
 use serde::Serialize;
 
 /// A scenario: threads that each make a few calls on one broadcaster.
@@ -64,7 +64,7 @@ pub enum Returned {
     /// The result of a Receive.
     Received(Receipt),
     /// The result of a Next.
-    Taken(Result<Taken<u8>, Stop>),
+    Taken(Result<Dequeued<u8>, Stop>),
     /// The completion of a Broadcast, a cancellation or a signal.
     Done,
 }
@@ -160,10 +160,8 @@ impl fmt::Display for Returned {
             Self::Received(Receipt::Queued) => "queued",
             Self::Received(Receipt::DroppedOldest) => "queued, oldest dropped",
             Self::Received(Receipt::Rejected) => "rejected",
-            Self::Received(Receipt::DroppedNewest) => "dropped",
             Self::Taken(Ok(taken)) => return write_taken(f, *taken),
             Self::Taken(Err(Stop::Caller(reason))) => return write!(f, "caller {reason}"),
-            Self::Taken(Err(Stop::Cancelled)) => "cancelled",
             Self::Taken(Err(Stop::Ended)) => "ended",
             Self::Done => "done",
         };
@@ -171,10 +169,9 @@ impl fmt::Display for Returned {
     }
 }
 
-fn write_taken(f: &mut fmt::Formatter<'_>, taken: Taken<u8>) -> fmt::Result {
-    match (taken.message, taken.missed) {
-        (None, _) => write!(f, "no message"),
-        (Some(message), 0) => write!(f, "{message}"),
-        (Some(message), missed) => write!(f, "{message} ({missed} missed)"),
+fn write_taken(f: &mut fmt::Formatter<'_>, taken: Dequeued<u8>) -> fmt::Result {
+    match taken.missed {
+        0 => write!(f, "{}", taken.message),
+        missed => write!(f, "{} ({missed} missed)", taken.message),
     }
 }

@@ -6,7 +6,6 @@ use std::num::NonZeroU64;
 use concord_systems::broadcast::Channel;
 use concord_systems::broadcast::call::{Abort, Next};
 use concord_systems::broadcast::machine::{Call, CallId, StateLayout};
-use concord_systems::broadcast::strategy::Strategies;
 use serde::{Serialize, Serializer};
 
 use crate::processes::{Part, Parts};
@@ -32,11 +31,11 @@ struct Calls {
 }
 
 impl State {
-    pub(super) fn new(capacity: NonZeroU64, strategies: Strategies, programs: &[Program]) -> Self {
+    pub(super) fn new(capacity: NonZeroU64, programs: &[Program]) -> Self {
         let consumes = |program: &Program| program.calls.contains(&scenarios::Call::Next);
 
         State {
-            channel: Part::new(Channel::new(capacity, strategies)),
+            channel: Part::new(Channel::with_capacity(capacity)),
             calls: Calls {
                 slots: vec![Part::default(); programs.len().max(1)],
                 consumers: programs

@@ -7,10 +7,9 @@ use std::collections::VecDeque;
 use std::mem;
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::call::{Choice, Progress, Reason, Receive, Taken};
+use concord_systems::broadcast::call::{Choice, Progress, Reason, Receive};
 use concord_systems::broadcast::machine::{Call, CallId, Input, Output, State};
-use concord_systems::broadcast::strategy::{Losses, Strategies};
-use concord_systems::broadcast::{Counts, Receipt, Stop};
+use concord_systems::broadcast::{Counts, Dequeued, Receipt, Stop};
 use concord_systems::machine::Machine as _;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -75,6 +74,8 @@ impl Label {
 pub(super) struct Steps {
     core: State<u8>,
     reference: Reference,
+    /// Whether the driver hides the number of missed messages, as upstream does (B-5).
+    hides_losses: bool,
 }
 
 /// The reference broadcaster, with a queue of capacity 1. Each thread sends its own number.
@@ -131,6 +132,13 @@ impl Reference {
         Label::R6(receipt)
     }
 
+    fn take(&mut self) -> Result<Dequeued<u8>, Stop> {
+        let message = self.queue.pop_front().ok_or(Stop::Ended)?;
+        self.counts.returned += 1;
+        let missed = mem::take(&mut self.missed);
+        Ok(Dequeued { message, missed })
+    }
+
     fn advance(&mut self, call: CallId, choice: Option<Choice>) -> (Label, Option<Output<u8>>) {
         let label = self.threads[call as usize];
         let case = match (&self.choices(label)[..], choice) {
@@ -159,20 +167,12 @@ impl Reference {
             (Label::R4, _) => {
                 self.counts.dropped += 1;
                 self.missed += 1;
-                (
-                    Label::R5,
-                    Some(Output::Removed(call, self.queue.pop_front())),
-                )
+                let removed = self.queue.pop_front();
+                (Label::R5, removed.map(|it| Output::Removed(call, it)))
             }
             (Label::R5, _) => (self.append(call, Receipt::DroppedOldest), None),
             (Label::R6(receipt), _) => (Label::Idle, Some(Output::Received(call, receipt))),
-            (_, Some(Choice::Data)) => {
-                self.counts.returned += 1;
-                taken(Ok(Taken {
-                    message: self.queue.pop_front(),
-                    missed: mem::take(&mut self.missed),
-                }))
-            }
+            (_, Some(Choice::Data)) | (Label::N4, _) => taken(self.take()),
             (_, Some(Choice::Caller)) => taken(Err(Stop::Caller(Reason::Expired))),
             (_, Some(Choice::Parent)) => (Label::N2, None),
             (Label::N1 { .. } | Label::Parked, _) => (Label::Parked, Some(Output::Parked(call))),
@@ -181,7 +181,6 @@ impl Reference {
                 self.closed = true;
                 (Label::N4, None)
             }
-            (Label::N4, _) => taken(Err(Stop::Ended)),
             (Label::Publish, _) => (
                 Label::Publishing,
                 Some(Output::Publish {
@@ -238,6 +237,11 @@ impl Steps {
         };
         let mut outputs = Vec::new();
         self.core.step(input, &mut outputs);
+        if self.hides_losses
+            && let [Output::Taken(_, Ok(taken))] = &mut outputs[..]
+        {
+            taken.missed = 0;
+        }
         (outputs, self.reference.step(call, action))
     }
 
@@ -265,7 +269,7 @@ impl Steps {
         let mut dropped = None;
         let expected = loop {
             match reference.step(call, Action::Advance(None)) {
-                Some(Output::Removed(_, message)) => dropped = message,
+                Some(Output::Removed(_, message)) => dropped = Some(message),
                 Some(Output::Received(_, receipt)) => break Progress::Done(receipt),
                 Some(Output::Blocked(_)) => break Progress::Blocked,
                 Some(Output::Undecided(_)) => break Progress::Undecided,
@@ -292,7 +296,7 @@ impl Steps {
 }
 
 impl Pair for Steps {
-    type Strategies = Strategies;
+    type Strategies = bool;
     type Action = (CallId, Action);
 
     const NAME: &str = "broadcast/steps";
@@ -308,7 +312,7 @@ impl Pair for Steps {
     const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
         name: "losses_unreported",
         statement: "A consumer does not learn of dropped messages.",
-        seed: |strategies| strategies.losses = Losses::Silent,
+        seed: |hides_losses| *hides_losses = true,
     }];
     const SETUPS: &[&str] = &["empty", "overflowed"];
     const KINDS: &[&str] = &[
@@ -321,11 +325,11 @@ impl Pair for Steps {
     ];
     const STEPS: u8 = 12;
 
-    fn new(setup: &str, strategies: Strategies) -> Self {
-        let core = State::new(NonZeroU64::MIN, strategies);
+    fn new(setup: &str, hides_losses: bool) -> Self {
         let mut pair = Self {
-            core,
+            core: State::with_capacity(NonZeroU64::MIN),
             reference: Reference::default(),
+            hides_losses,
         };
         while setup == "overflowed" && pair.reference.counts.dropped == 0 {
             pair.apply(THREADS, Action::Receive);
@@ -383,7 +387,9 @@ impl Pair for Steps {
             expected.as_slice(),
             |outputs: &&[Output<u8>]| outputs_text(outputs)
         );
-        let Self { core, reference } = &*self;
+        let Self {
+            core, reference, ..
+        } = &*self;
         let channel = core.channel();
         compare!(
             "the queue",
@@ -462,11 +468,9 @@ fn outputs_text(outputs: &[Output<u8>]) -> String {
     let text = |output: &Output<u8>| match output {
         Output::Publish { message, .. } => format!("publishes {message}"),
         Output::Full(_) => "finds the queue full".to_owned(),
-        Output::Removed(_, Some(message)) => format!("removes {message}"),
-        Output::Removed(_, None) => "finds nothing to remove".to_owned(),
+        Output::Removed(_, message) => format!("removes {message}"),
         Output::Received(_, receipt) => format!("Receive returns {receipt:?}"),
-        Output::Taken(_, Ok(Taken { message, missed })) => {
-            let message = message.map_or("no message".to_owned(), |message| message.to_string());
+        Output::Taken(_, Ok(Dequeued { message, missed })) => {
             format!("Next returns {message} and reports {missed} dropped")
         }
         Output::Taken(_, Err(stop)) => format!("Next fails: {stop}"),
@@ -474,7 +478,7 @@ fn outputs_text(outputs: &[Output<u8>]) -> String {
         Output::Parked(_) => "waits to be woken".to_owned(),
         Output::Blocked(_) => "is blocked".to_owned(),
         Output::Undecided(_) => "names no ready case".to_owned(),
-        Output::Aborted(abort) => format!("aborts: {abort:?}"),
+        Output::Aborted(abort) => format!("aborts: {abort}"),
     };
     format!("[{}]", Vec::from_iter(outputs.iter().map(text)).join("; "))
 }

@@ -187,7 +187,6 @@ pub(super) fn thread_text(threads: &Threads, process: &Process, thread: CallId) 
         }
         (None, Some(InCall::Next(next, _))) if next.is_parked() => "Next, parked",
         (None, Some(InCall::Next(next, _))) => return format!("Next before {:?}", next.at()),
-        (None, Some(InCall::Broadcast(Broadcast::Locking(_)))) => "Broadcast before Lock",
         (None, Some(InCall::Broadcast(Broadcast::Ready(_)))) => "Broadcast before Publish",
         (None, Some(InCall::Broadcast(Broadcast::Publishing))) => "publishing",
     };
@@ -213,7 +212,7 @@ fn next(step: NextStep, choice: Option<Choice>) -> &'static str {
         (NextStep::Choose, Some(Choice::Caller)) => "N1 caller",
         (NextStep::Choose, Some(_)) => "N1 parent",
         (NextStep::Choose, None) => "N1 no case",
-        (NextStep::Park | NextStep::Parked, _) => "N1 wait",
+        (NextStep::Parked, _) => "N1 wait",
         (NextStep::Lock, _) => "N2 lock",
         (NextStep::Close, _) => "N3 close",
         (NextStep::Unlock, _) => "N4 unlock",

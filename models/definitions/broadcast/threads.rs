@@ -8,7 +8,6 @@ use concord_systems::broadcast::call::{Choice, Choices, NextStep, Reason, Receiv
 use concord_systems::broadcast::machine::{
     Broadcast, Call as InCall, CallId, Input, Output, StateLayout as _,
 };
-use concord_systems::broadcast::strategy::Strategies;
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
@@ -19,14 +18,13 @@ use crate::rounds::Rounds;
 use super::history::History;
 use super::scenarios::{Call, Returned};
 use super::state::State;
+use super::variants::drop_with_room;
 
 /// The model of threads that share one broadcaster.
 #[derive(Clone, Debug)]
 pub struct Threads {
     /// The capacity of the queue.
     pub capacity: NonZeroU64,
-    /// The strategies of the broadcaster.
-    pub strategies: Strategies,
     /// The program of each thread.
     pub programs: Vec<Program>,
     /// The messages that are queued initially. They must fit the capacity.
@@ -41,6 +39,8 @@ pub struct Threads {
     pub keeps_returns: bool,
     /// Whether liveness properties assume fairness.
     pub fair: bool,
+    /// Whether the driver drops a message where upstream does and the core does not (B-3).
+    pub drops_with_room: bool,
 }
 
 /// The calls that one thread makes.
@@ -249,6 +249,11 @@ impl Threads {
 
     fn step(&self, last: &State, process: &mut Process, input: Input<u8>) {
         let mut outputs = Vec::new();
+        if self.drops_with_room
+            && let Input::Advance { call, .. } = input
+        {
+            outputs.extend(drop_with_room(&mut process.core, call));
+        }
         process.core.apply(input, &mut outputs);
         let mut history = std::mem::take(&mut process.history);
         let message = |call| self.message(process, call);
@@ -274,7 +279,7 @@ impl Threads {
         thread.at += 1;
         let is_last = usize::from(thread.at) == program.calls.len();
         match returned {
-            Returned::Taken(Err(stop @ (Stop::Ended | Stop::Caller(_)))) if program.repeats => {
+            Returned::Taken(Err(stop)) if program.repeats => {
                 thread.end = Some(End::Stopped(stop));
             }
             _ if is_last && program.repeats => thread.at = 0,
@@ -295,7 +300,7 @@ impl Model for Threads {
             signal: None,
             returns: Vec::new(),
         };
-        let mut core = State::new(self.capacity, self.strategies, &self.programs);
+        let mut core = State::new(self.capacity, &self.programs);
         let mut history = History::default();
         let mut drive = |input, message| {
             let last = core.clone();

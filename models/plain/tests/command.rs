@@ -53,7 +53,7 @@ fn size_changes_the_model() {
     assert!(text.starts_with("catalog: 2 clients, "), "{text}");
     assert!(text.contains("\n  92 states, "), "{text}");
     let text = run("broadcast check 4", 0);
-    assert!(text.contains("\n  22337 states, "), "{text}");
+    assert!(text.contains("\n  25233 states, "), "{text}");
 }
 
 #[test]

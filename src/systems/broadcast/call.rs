@@ -9,10 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::channel::Channel;
 pub use super::channel::Choices;
-use super::faulty;
-pub use super::message::{Abort, Choice, Reason, Taken};
-use super::message::{Receipt, Stop};
-use super::strategy::{Overflow, Shutdown, Waiting};
+pub use super::message::{Abort, Choice, Reason};
+use super::message::{Dequeued, Receipt, Stop};
 
 /// The outcome of one step of a call.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,19 +19,17 @@ pub enum Progress<M, T> {
     More,
     /// A Receive call found the queue full, and will remove the oldest message in its next step (R4).
     Full,
-    /// A Receive call removed the oldest message to make room (R4). `None` if the queue was empty by then.
-    Removed(Option<M>),
-    /// A message was appended to the queue, so every parked Next call must be woken.
+    /// A Receive call removed the oldest message to make room (R4).
+    Removed(M),
+    /// A message was appended to the queue, so a parked Next call must be woken.
     Appended,
-    /// The queue was closed, so every parked Next call must be woken.
-    Closed,
     /// A Next call found nothing to do, and waits until it is woken.
     Parked,
     /// The call must wait for another call; nothing was changed.
     Blocked,
     /// The step must select a ready case, but none or an impossible one was chosen. Nothing was changed.
     Undecided,
-    /// The step misused a closed queue, which aborts the process.
+    /// The step appended to a closed queue, which aborts the process.
     Aborted(Abort),
     /// The call returns with this result.
     Done(T),
@@ -46,8 +42,6 @@ pub struct Receive<M> {
     /// and must not run under a shell's lock.
     message: Option<M>,
     at: ReceiveStep,
-    /// Whether the call holds the mutex.
-    holds: bool,
     receipt: Receipt,
 }
 
@@ -75,7 +69,6 @@ impl<M> Receive<M> {
         Self {
             message: Some(message),
             at: ReceiveStep::Lock,
-            holds: false,
             receipt: Receipt::Queued,
         }
     }
@@ -85,9 +78,9 @@ impl<M> Receive<M> {
         self.at
     }
 
-    /// Returns whether the call holds the mutex.
+    /// Returns whether the call, which has not returned yet, holds the mutex.
     pub fn holds_mutex(&self) -> bool {
-        self.holds
+        self.at != ReceiveStep::Lock
     }
 
     /// Returns the ready `select` cases among which the call's next step chooses; empty if it makes no choice.
@@ -100,11 +93,7 @@ impl<M> Receive<M> {
 
     /// Returns whether the next step is blocked.
     pub fn is_blocked(&self, channel: &Channel<M>) -> bool {
-        match self.at {
-            ReceiveStep::Lock => channel.is_locked(),
-            ReceiveStep::Remove => faulty::lacks_message(channel),
-            _ => false,
-        }
+        self.at == ReceiveStep::Lock && channel.is_locked()
     }
 
     /// Takes the call's next atomic step. `choose` selects between queueing and rejecting (R3), and is called only if
@@ -121,10 +110,8 @@ impl<M> Receive<M> {
             ReceiveStep::Decide => self.decide(channel, choose),
             ReceiveStep::Remove => {
                 let mut removed = None;
-                match self.remove(channel, &mut removed) {
-                    Progress::More => Progress::Removed(removed),
-                    progress => progress,
-                }
+                let progress = self.remove(channel, &mut removed);
+                removed.map_or(progress, Progress::Removed)
             }
             ReceiveStep::Append => self.append(channel),
             ReceiveStep::Unlock => self.leave(channel),
@@ -206,7 +193,6 @@ impl<M> Receive<M> {
         if !channel.try_lock() {
             return Progress::Blocked;
         }
-        self.holds = true;
         channel.count_received();
         self.at = ReceiveStep::TestClosed;
         Progress::More
@@ -215,7 +201,7 @@ impl<M> Receive<M> {
     /// Rejects the message if the queue is closed (R2).
     #[inline(always)]
     fn test_closed(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
-        if channel.refuses() {
+        if channel.is_closed() {
             self.reject(channel);
         } else {
             self.at = ReceiveStep::Decide;
@@ -226,23 +212,13 @@ impl<M> Receive<M> {
     /// Releases the mutex and returns (R6).
     #[inline(always)]
     fn leave(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
-        self.unlock(channel);
+        channel.unlock();
         Progress::Done(self.receipt)
-    }
-
-    pub(super) fn unlock(&mut self, channel: &mut Channel<M>) {
-        if std::mem::take(&mut self.holds) {
-            channel.unlock();
-        }
     }
 
     fn reject(&mut self, channel: &mut Channel<M>) {
         channel.count_rejected();
-        self.discard(Receipt::Rejected);
-    }
-
-    pub(super) fn discard(&mut self, receipt: Receipt) {
-        self.receipt = receipt;
+        self.receipt = Receipt::Rejected;
         self.at = ReceiveStep::Unlock;
     }
 
@@ -255,7 +231,8 @@ impl<M> Receive<M> {
     ) -> Progress<M, Receipt> {
         let cases = channel.intake();
         if cases.is_empty() {
-            return self.full(channel);
+            self.at = ReceiveStep::Remove;
+            return Progress::Full;
         }
         match choose(cases).filter(|choice| cases.contains(*choice)) {
             Some(Choice::Queue) => self.append(channel),
@@ -267,32 +244,19 @@ impl<M> Receive<M> {
         }
     }
 
-    #[inline(always)]
-    fn full(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
-        if let Some(progress) = faulty::full(self, channel) {
-            return progress;
-        }
-        self.at = ReceiveStep::Remove;
-        Progress::Full
-    }
-
-    /// Makes room by removing the oldest message (R4), or appends directly if there is room and the strategy allows it.
+    /// Makes room by removing the oldest message (R4), unless there is room by now.
     #[inline(always)]
     fn remove(
         &mut self,
         channel: &mut Channel<M>,
         removed: &mut Option<M>,
     ) -> Progress<M, Receipt> {
-        if faulty::lacks_message(channel) {
-            return Progress::Blocked;
-        }
-        if channel.strategies.overflow == Overflow::OldestIfStillFull && channel.has_room() {
+        // A consumer needs no mutex, and may have taken a message since the queue was found full.
+        if channel.has_room() {
             return self.append(channel);
         }
         *removed = channel.remove_oldest();
-        if removed.is_some() {
-            self.receipt = Receipt::DroppedOldest;
-        }
+        self.receipt = Receipt::DroppedOldest;
         self.at = ReceiveStep::Append;
         Progress::More
     }
@@ -314,7 +278,7 @@ impl<M> Receive<M> {
 /// A call in progress that takes the next message from the queue (BRC-6).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Next {
-    pub(super) at: NextStep,
+    at: NextStep,
 }
 
 /// The next atomic step of a Next call, which takes a message from the queue.
@@ -323,15 +287,13 @@ pub struct Next {
 pub enum NextStep {
     /// Select a ready case: a pending message, the caller's signal or cancellation (N1).
     Choose,
-    /// Park after finding no ready case (N1; `Waiting::Unchecked` only).
-    Park,
     /// Wait until woken (N1).
     Parked,
     /// Acquire the mutex, in order to close the queue (N2).
     Lock,
     /// Close the queue (N3).
     Close,
-    /// Release the mutex and return (N4).
+    /// Release the mutex, and return a remaining message or else the end (N4).
     Unlock,
 }
 
@@ -353,7 +315,7 @@ impl Next {
         self.at == NextStep::Parked
     }
 
-    /// Returns whether the call is closing the queue, with or without the mutex.
+    /// Returns whether the call holds the mutex, in order to close the queue.
     pub fn is_closing(&self) -> bool {
         matches!(self.at, NextStep::Close | NextStep::Unlock)
     }
@@ -386,24 +348,20 @@ impl Next {
         channel: &mut Channel<M>,
         caller: Option<Reason>,
         choose: impl FnOnce(Choices) -> Option<Choice>,
-    ) -> Progress<M, Result<Taken<M>, Stop>> {
+    ) -> Progress<M, Result<Dequeued<M>, Stop>> {
         match self.at {
             NextStep::Choose => return self.choose(channel, caller, choose),
-            NextStep::Park | NextStep::Parked => return self.park(),
+            NextStep::Parked => return Progress::Parked,
             NextStep::Lock if !channel.try_lock() => return Progress::Blocked,
             NextStep::Lock => self.at = NextStep::Close,
             NextStep::Close => {
-                if let Err(abort) = channel.close() {
-                    return Progress::Aborted(abort);
-                }
+                channel.close();
                 self.at = NextStep::Unlock;
-                return Progress::Closed;
             }
             NextStep::Unlock => {
-                if !faulty::closes_unlocked(channel) {
-                    channel.unlock();
-                }
-                return ended(channel);
+                channel.unlock();
+                // The Receive call that held the mutex before may have appended a message since this call chose.
+                return Progress::Done(channel.take().ok_or(Stop::Ended));
             }
         }
         Progress::More
@@ -416,41 +374,26 @@ impl Next {
         channel: &mut Channel<M>,
         caller: Option<Reason>,
         choose: impl FnOnce(Choices) -> Option<Choice>,
-    ) -> Progress<M, Result<Taken<M>, Stop>> {
+    ) -> Progress<M, Result<Dequeued<M>, Stop>> {
         let cases = self.choices(channel, caller);
         if cases.is_empty() {
-            return match channel.strategies.waiting {
-                Waiting::Unchecked => faulty::park_later(self),
-                Waiting::Atomic | Waiting::SpunUnchecked | Waiting::SpinnersOnly => self.park(),
-            };
+            self.at = NextStep::Parked;
+            return Progress::Parked;
         }
         match (
             choose(cases).filter(|choice| cases.contains(*choice)),
             caller,
         ) {
             (Some(Choice::Data), _) => {
-                let (message, missed) = match channel.take() {
-                    Some(taken) => (Some(taken.message), taken.missed),
-                    None => (None, 0),
-                };
-                Progress::Done(Ok(Taken { message, missed }))
+                Progress::Done(Ok(channel.take().expect("the case is ready")))
             }
             (Some(Choice::Caller), Some(reason)) => Progress::Done(Err(Stop::Caller(reason))),
             (Some(Choice::Parent), _) => {
-                self.at = if faulty::closes_unlocked(channel) {
-                    NextStep::Close
-                } else {
-                    NextStep::Lock
-                };
+                self.at = NextStep::Lock;
                 Progress::More
             }
             _ => Progress::Undecided,
         }
-    }
-
-    fn park<M>(&mut self) -> Progress<M, Result<Taken<M>, Stop>> {
-        self.at = NextStep::Parked;
-        Progress::Parked
     }
 }
 
@@ -458,11 +401,4 @@ impl Default for Next {
     fn default() -> Self {
         Self::new()
     }
-}
-
-fn ended<M>(channel: &Channel<M>) -> Progress<M, Result<Taken<M>, Stop>> {
-    Progress::Done(Err(match channel.strategies.shutdown {
-        Shutdown::Cancelled => Stop::Cancelled,
-        Shutdown::End => Stop::Ended,
-    }))
 }

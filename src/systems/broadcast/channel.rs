@@ -5,9 +5,7 @@ use std::num::NonZeroU64;
 
 use serde::Serialize;
 
-use super::faulty;
 use super::message::{Abort, Choice, Counts, Dequeued};
-use super::strategy::{Drained, Losses, Strategies};
 
 /// A bounded queue that behaves like a Go channel, with a mutex and a cancellable parent context (BRC-2). Each method
 /// is one atomic operation; calls ([`Receive`](crate::call::Receive), [`Next`](crate::call::Next)) are sequences of them.
@@ -15,16 +13,15 @@ use super::strategy::{Drained, Losses, Strategies};
 pub struct Channel<M> {
     /// The maximum number of pending messages; at least one.
     capacity: u64,
-    pub(super) strategies: Strategies,
     /// The pending messages, oldest first; never more than `capacity` (BRC-S2).
-    pub(super) pending: VecDeque<M>,
+    pending: VecDeque<M>,
     /// Whether the queue is closed. Never reset (BRC-S8), and set only after `cancelled` (BRC-S10).
-    pub(super) closed: bool,
+    closed: bool,
     /// Whether the broadcaster's parent context is cancelled. Never reset.
     cancelled: bool,
     /// Whether some call holds the mutex.
     locked: bool,
-    pub(super) counts: Counts,
+    counts: Counts,
     /// The number of dropped messages that have been reported to consumers.
     told: u64,
     /// The losses of the transport that have not been reported, oldest first; at most one more than `capacity`.
@@ -86,14 +83,8 @@ impl Choices {
 impl<M> Channel<M> {
     /// Creates an empty, open channel, without allocating.
     pub const fn with_capacity(capacity: NonZeroU64) -> Self {
-        Self::new(capacity, Strategies::CORRECT)
-    }
-
-    /// Creates a channel like [`Channel::with_capacity`], with the defects that `strategies` selects.
-    pub const fn new(capacity: NonZeroU64, strategies: Strategies) -> Self {
         Self {
             capacity: capacity.get(),
-            strategies,
             pending: VecDeque::new(),
             closed: false,
             cancelled: false,
@@ -149,11 +140,6 @@ impl<M> Channel<M> {
         self.counts
     }
 
-    /// Returns the correct or defective behaviors that the channel uses.
-    pub const fn strategies(&self) -> Strategies {
-        self.strategies
-    }
-
     /// Cancels the parent context (step X of the spec). Every parked Next call must then be woken.
     pub fn cancel(&mut self) {
         self.cancelled = true;
@@ -199,12 +185,10 @@ impl<M> Channel<M> {
         self.locked = false;
     }
 
-    /// Returns whether an incoming message can take the fast path: the channel is open, not cancelled and unlocked, and
-    /// has no overflow defect.
+    /// Returns whether an incoming message can take the fast path: the channel is open, not cancelled and unlocked.
     #[inline(always)]
     pub fn is_ordinary(&self) -> bool {
-        let is_correct = self.strategies.overflow == Strategies::CORRECT.overflow;
-        is_correct && !self.closed && !self.cancelled && !self.locked
+        !self.closed && !self.cancelled && !self.locked
     }
 
     /// Returns whether the queue is below its capacity.
@@ -212,26 +196,16 @@ impl<M> Channel<M> {
         (self.pending.len() as u64) < self.capacity
     }
 
-    /// Returns whether an incoming message is rejected because the queue is seen to be closed (R2).
-    pub(super) fn refuses(&self) -> bool {
-        self.closed && !faulty::lacks_flag(self)
-    }
-
-    /// Returns the ready cases for an incoming message: queue or reject (R3). Appending to a closed queue is possible,
-    /// and aborts.
+    /// Returns the ready cases for an incoming message: queue or reject (R3).
     pub(super) fn intake(&self) -> Choices {
-        let room = self.closed || self.has_room();
-        let choices = Choices::default().with(Choice::Queue, room);
+        let choices = Choices::default().with(Choice::Queue, self.has_room());
         choices.with(Choice::Reject, self.cancelled)
     }
 
     /// Returns the ready cases for a consumer, apart from its own signal: a message or cancellation (N1).
     pub(super) fn offer(&self) -> Choices {
-        if self.closed && self.strategies.drained == Drained::NoMessage {
-            return faulty::offer_of_closed(self);
-        }
         let choices = Choices::default().with(Choice::Data, !self.pending.is_empty());
-        choices.with(Choice::Parent, self.closed || self.cancelled)
+        choices.with(Choice::Parent, self.cancelled)
     }
 
     pub(super) fn count_received(&mut self) {
@@ -242,22 +216,18 @@ impl<M> Channel<M> {
         self.counts.rejected += 1;
     }
 
-    pub(super) fn count_dropped(&mut self) {
-        self.counts.dropped += 1;
-    }
-
     pub(super) fn append(&mut self, message: M) -> Result<(), Abort> {
         if self.closed {
-            return Err(Abort::AppendToClosed);
+            return Err(Abort);
         }
         self.pending.push_back(message);
         Ok(())
     }
 
     /// Removes the oldest message, and counts it as dropped (R4).
-    pub(super) fn remove_oldest(&mut self) -> Option<M> {
+    pub fn remove_oldest(&mut self) -> Option<M> {
         let oldest = self.pending.pop_front()?;
-        self.count_dropped();
+        self.counts.dropped += 1;
         Some(oldest)
     }
 
@@ -272,25 +242,16 @@ impl<M> Channel<M> {
 
     /// Returns the number of dropped or lost messages before the one just taken, and marks them as reported.
     fn tell(&mut self) -> u64 {
-        match self.strategies.losses {
-            Losses::Silent => 0,
-            Losses::Told => {
-                let missed = self.counts.dropped - self.told;
-                self.told = self.counts.dropped;
-                if self.gaps.is_empty() {
-                    return missed;
-                }
-                missed.saturating_add(self.take_gaps_before(self.departed()))
-            }
+        let missed = self.counts.dropped - self.told;
+        self.told = self.counts.dropped;
+        if self.gaps.is_empty() {
+            return missed;
         }
+        missed.saturating_add(self.take_gaps_before(self.departed()))
     }
 
-    /// Closes the queue (N3).
-    pub(super) fn close(&mut self) -> Result<(), Abort> {
-        if self.closed && faulty::closes_again(self) {
-            return Err(Abort::ClosedTwice);
-        }
+    /// Closes the queue, unless it is closed already (N3).
+    pub(super) fn close(&mut self) {
         self.closed = true;
-        Ok(())
     }
 }

@@ -18,18 +18,16 @@
 //!
 //! Every received message is returned once and in order, or counted as dropped or
 //! rejected. The newest message is kept, and one is dropped only while the queue is full. No other call waits for a
-//! publication, and consumers learn of the shutdown (BRC-S1 to S10, BRC-L1 to L4). This assumes fair scheduling. Spec:
-//! `docs/spec/broadcast.md`. Models: `broadcast/*`; `tests/` explores every interleaving of the shell.
+//! publication, and consumers learn of the shutdown after the last message (BRC-S1 to S11, BRC-L1 to L4). This assumes
+//! fair scheduling. Spec: `docs/spec/broadcast.md`. Models: `broadcast/*`. Loom checks the shell.
 
 pub mod call;
 mod channel;
-mod faulty;
 pub mod machine;
 mod message;
 #[cfg(feature = "trace")]
 pub mod replay;
 pub mod shell;
-pub mod strategy;
 
 // The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;

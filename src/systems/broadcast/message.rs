@@ -20,7 +20,7 @@ pub enum Choice {
     Queue,
     /// A Receive call rejects its message. Ready if the parent context is cancelled.
     Reject,
-    /// A Next call takes from the queue. Ready if a message is pending, or the queue is closed.
+    /// A Next call takes from the queue. Ready if a message is pending.
     Data,
     /// A Next call returns because its caller gave up. Ready if the caller's signal is set.
     Caller,
@@ -37,8 +37,6 @@ pub enum Receipt {
     DroppedOldest,
     /// The message was discarded, because the broadcaster is cancelled or closed.
     Rejected,
-    /// The message was discarded, because the queue is full (`Overflow::Newest` only).
-    DroppedNewest,
 }
 
 impl Receipt {
@@ -59,29 +57,6 @@ pub struct Dequeued<M> {
     pub missed: u64,
 }
 
-/// Like [`Dequeued`], for a channel that may have a seeded bug.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
-pub struct Taken<M> {
-    /// The message. Absent only with `Drained::NoMessage`, on a closed queue without
-    /// messages.
-    pub message: Option<M>,
-    /// The number of messages dropped or lost since the previous one; 0 with `Losses::Silent`.
-    pub missed: u64,
-}
-
-impl<M> Taken<M> {
-    /// Returns the message itself, and the number missed.
-    ///
-    /// # Errors
-    /// [`Stop::Ended`] if there is no message, which happens only with a seeded bug.
-    pub fn dequeued(self) -> Result<Dequeued<M>, Stop> {
-        Ok(Dequeued {
-            message: self.message.ok_or(Stop::Ended)?,
-            missed: self.missed,
-        })
-    }
-}
-
 /// Why a consumer's Next call returned without taking a message.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, Error,
@@ -90,10 +65,7 @@ pub enum Stop {
     /// The caller gave up, because it was cancelled or its deadline passed.
     #[error("the caller gave up: {0}; no message was taken")]
     Caller(Reason),
-    /// The broadcaster's parent context is cancelled (`Shutdown::Cancelled` only).
-    #[error("the broadcaster was cancelled; no message was taken")]
-    Cancelled,
-    /// The broadcaster's parent context is cancelled, and no more messages will come.
+    /// The broadcaster's parent context is cancelled, the queue is empty, and no more messages will come.
     #[error("the broadcaster has ended; no message was taken")]
     Ended,
 }
@@ -112,16 +84,10 @@ pub enum Reason {
     Expired,
 }
 
-/// A misuse of the queue on which upstream's runtime aborts the process (BRC-S1).
+/// An append to a closed queue, on which upstream's runtime aborts the process. The mutex prevents it (BRC-S1).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Error)]
-pub enum Abort {
-    /// A message was appended to a closed queue.
-    #[error("append to a closed queue")]
-    AppendToClosed,
-    /// The queue was closed twice.
-    #[error("close of a closed queue")]
-    ClosedTwice,
-}
+#[error("append to a closed queue")]
+pub struct Abort;
 
 /// The number of messages so far, by outcome (BRC-8).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]

@@ -12,16 +12,13 @@ use std::fmt;
 use std::mem;
 use std::num::NonZeroU64;
 
-use crate::call::{Choice, Choices, Next, NextStep, Progress, Receive, Taken};
-use crate::strategy::{Publication, Strategies};
+use crate::call::{Choice, Choices, Next, Progress, Receive};
 use crate::sync::{
     Arc, AtomicU8, AtomicU64, Condvar, Hint, Mutex, MutexGuard, Ordering, is_awaited, let_in, lock,
 };
 use crate::{Channel, Counts, Dequeued, Receipt, Stop, TOPIC};
 
 // Explicit paths let tests that include this file by `#[path]` find the submodules.
-#[path = "shell/faulty.rs"]
-mod faulty;
 #[path = "shell/future.rs"]
 mod future;
 #[path = "shell/signal.rs"]
@@ -87,7 +84,7 @@ pub struct Broadcaster<P, M> {
 }
 
 impl<P: PubSub<M>, M: Send + 'static> Broadcaster<P, M> {
-    /// Subscribes to [`TOPIC`] (BRC-3), with the correct strategies and a queue of `capacity` messages.
+    /// Subscribes to [`TOPIC`] (BRC-3), with a queue of `capacity` messages.
     ///
     /// # Errors
     /// If the transport cannot subscribe. Nothing is then received.
@@ -128,9 +125,6 @@ impl<P: PubSub<M>, M> Broadcaster<P, M> {
     /// # Errors
     /// The errors of the publisher.
     pub fn broadcast(&self, message: M) -> Result<(), P::Error> {
-        if self.inbox.shared.publication == Publication::Locked {
-            return faulty::broadcast_locked(self, message);
-        }
         self.publisher.publish(TOPIC, message)
     }
 }
@@ -171,8 +165,6 @@ pub struct Inbox<M> {
 }
 
 struct Shared<M> {
-    /// A copy of the channel's publication strategy, so that publishing need not take the lock to read it.
-    publication: Publication,
     inner: Mutex<Inner<M>>,
     /// The number of pending messages at the end of the latest call. It is written under the lock.
     length: AtomicU64,
@@ -221,14 +213,8 @@ impl<M> fmt::Debug for Inbox<M> {
 impl<M> Inbox<M> {
     /// Creates an open, empty inbox that keeps at most `capacity` messages.
     pub fn with_capacity(capacity: NonZeroU64) -> Self {
-        Self::new(capacity, Strategies::CORRECT)
-    }
-
-    /// Creates an inbox like [`Inbox::with_capacity`], with the defects that `strategies` selects. For example,
-    /// [`Strategies::UPSTREAM`] drops messages silently.
-    pub fn new(capacity: NonZeroU64, strategies: Strategies) -> Self {
         let inner = Mutex::new(Inner {
-            channel: Channel::new(capacity, strategies),
+            channel: Channel::with_capacity(capacity),
             contended: false,
             yielded_at: None,
             spinning: Threads::default(),
@@ -237,7 +223,6 @@ impl<M> Inbox<M> {
         });
         Self {
             shared: Arc::new(Shared {
-                publication: strategies.publication,
                 inner,
                 length: AtomicU64::new(0),
                 hint: Hint::default(),
@@ -250,9 +235,6 @@ impl<M> Inbox<M> {
 
     /// Queues an incoming message (BRC-5), dropping the oldest if the queue is full. Waits only for other Receive
     /// calls.
-    ///
-    /// # Panics
-    /// If a defective closing strategy lets it append to a closed queue, on which upstream aborts.
     #[inline]
     pub fn receive(&self, message: M) -> Receipt {
         self.receive_preferring(message, &INTAKE)
@@ -304,7 +286,7 @@ impl<M> Inbox<M> {
                 Progress::More | Progress::Appended => {}
                 Progress::Full => inner = self.let_in(inner),
                 Progress::Removed(message) => {
-                    removed = message;
+                    removed = Some(message);
                     inner = self.let_in(inner);
                 }
                 Progress::Blocked => inner = self.wait_for_mutex(inner),
@@ -319,7 +301,7 @@ impl<M> Inbox<M> {
                     return receipt;
                 }
                 Progress::Aborted(abort) => panic!("{abort}"),
-                Progress::Closed | Progress::Parked | Progress::Undecided => {
+                Progress::Parked | Progress::Undecided => {
                     unreachable!("{NEVER}")
                 }
             }
@@ -344,7 +326,7 @@ impl<M> Inbox<M> {
         if let Some(taken) = self.take_or_else(Some, |_| None) {
             return Ok(taken);
         }
-        NextMessage::new(self).await?.dequeued()
+        NextMessage::new(self).await
     }
 
     /// Like [`Inbox::take`], but blocks the thread. For a deadline, use a [`Signal`].
@@ -353,7 +335,7 @@ impl<M> Inbox<M> {
     /// As [`Inbox::take`].
     #[inline]
     pub fn blocking_take(&self) -> Result<Dequeued<M>, Stop> {
-        self.take_or_else(Ok, |inner| self.blocking_next(&OFFER, inner)?.dequeued())
+        self.take_or_else(Ok, |inner| self.blocking_next(&OFFER, inner))
     }
 
     /// Like [`Inbox::take`], but returns `None` instead of waiting for a message.
@@ -398,7 +380,7 @@ impl<M> Inbox<M> {
         let mut next = Next::new();
         loop {
             inner = match self.go_on(&mut next, preferred(&OFFER), inner) {
-                NextOutcome::Returns(result) => return result?.dequeued().map(Some),
+                NextOutcome::Returns(result) => return result.map(Some),
                 NextOutcome::Waits(inner, Wait::Mutex) => self.wait_for_mutex(inner),
                 NextOutcome::Waits(_, Wait::Case) => return Ok(None),
             };
@@ -411,7 +393,7 @@ impl<M> Inbox<M> {
         &'a self,
         order: &[Choice],
         mut inner: Guard<'a, M>,
-    ) -> Result<Taken<M>, Stop> {
+    ) -> Result<Dequeued<M>, Stop> {
         let mut next = Next::new();
         let mut has_spun = false;
         loop {
@@ -430,7 +412,7 @@ impl<M> Inbox<M> {
     }
 
     /// Cancels the inbox's parent context (BRC-2), and wakes all consumers. Further messages are rejected, and consumers
-    /// see the cancellation after taking the pending ones. Idempotent.
+    /// see the end only after the last queued message, even if an [`Inbox::receive`] is in progress. Idempotent.
     pub fn cancel(&self) {
         let mut inner = self.lock();
         inner.channel.cancel();
@@ -482,23 +464,20 @@ impl<M> Inbox<M> {
         mut inner: Guard<'a, M>,
     ) -> NextOutcome<'a, M> {
         loop {
-            if next.at() == NextStep::Park {
-                inner = self.let_in(inner);
-            }
             match next.advance(&mut inner.channel, self.reason(), &choose) {
-                Progress::More | Progress::Closed => {}
+                Progress::More => {}
                 Progress::Parked => return NextOutcome::Waits(inner, Wait::Case),
                 Progress::Blocked => return NextOutcome::Waits(inner, Wait::Mutex),
                 Progress::Done(result) => {
                     match result {
                         Ok(_) => self.release(inner),
                         Err(Stop::Caller(_)) => self.hand_on(inner),
-                        Err(Stop::Cancelled | Stop::Ended) => self.wake_all(inner),
+                        Err(Stop::Ended) => self.wake_all(inner),
                     }
                     return NextOutcome::Returns(result);
                 }
-                Progress::Aborted(abort) => panic!("{abort}"),
-                Progress::Full
+                Progress::Aborted(_)
+                | Progress::Full
                 | Progress::Removed(_)
                 | Progress::Appended
                 | Progress::Undecided => unreachable!("{NEVER}"),
@@ -509,7 +488,7 @@ impl<M> Inbox<M> {
 
 /// The outcome of running a Next call until it returns or must wait.
 enum NextOutcome<'a, M> {
-    Returns(Result<Taken<M>, Stop>),
+    Returns(Result<Dequeued<M>, Stop>),
     Waits(Guard<'a, M>, Wait),
 }
 

@@ -1,5 +1,5 @@
-//! Runs the scenarios of spec 5 on upstream's broadcaster and on the fixed one. Every interleaving satisfies the
-//! properties, the required outcomes occur, and the set of outcomes equals the model's.
+//! Runs the scenarios of spec 5 on the shell. Every interleaving satisfies the properties, the required outcomes
+//! occur, and the set of outcomes equals the model's.
 //!
 //! The model's outcomes come from a snapshot, so that these tests do not build the checker. `tests/registry` compares
 //! that snapshot with the model.
@@ -13,12 +13,11 @@ use crate::broadcast::scenarios::{
 };
 use fuzzer::soak;
 
-use crate::broadcast::strategy::Strategies;
 use crate::broadcast::{Receipt, Stop};
 use crate::explore::{explore, scaled};
 use crate::process::own_process;
 
-use super::checks::{assert_reference, assert_remedied};
+use super::checks::assert_properties;
 use super::run::{Look, Ran, run};
 use super::setting::{Drive, Setting, choices, options};
 
@@ -33,19 +32,19 @@ struct Exploration {
     /// The number of concurrent observations of the channel.
     looks: usize,
     preemption_bound: Option<usize>,
-    /// The minimum numbers of interleavings for upstream's broadcaster and for the fixed one.
-    minima: [u64; 2],
+    /// The minimum number of interleavings.
+    minimum: u64,
 }
 
 impl Exploration {
     /// Explores every interleaving, with blocking threads.
-    const fn of(case: Case, minima: [u64; 2]) -> Self {
+    const fn of(case: Case, minimum: u64) -> Self {
         Self {
             case,
             drive: Drive::Thread,
             looks: 0,
             preemption_bound: None,
-            minima,
+            minimum,
         }
     }
 
@@ -67,7 +66,7 @@ impl Exploration {
         match soak(0, 1) {
             0 => Self {
                 preemption_bound: Some(5),
-                minima: [2_000; 2],
+                minimum: 2_000,
                 ..self
             },
             _ => self,
@@ -81,30 +80,15 @@ impl Exploration {
         }
     }
 
-    /// Asserts the properties of upstream's broadcaster, and that all `sights` occur.
-    fn holds_on_reference(&self, sights: &[Sight]) {
-        self.holds(Strategies::UPSTREAM, self.minima[0], sights);
-    }
-
-    /// Asserts the properties of the fixed broadcaster, and that all `sights` occur.
-    fn holds_on_remedied(&self, sights: &[Sight]) {
-        self.holds(Strategies::CORRECT, self.minima[1], sights);
-    }
-
-    fn holds_on_both(&self, sights: &[Sight]) {
-        self.holds_on_reference(sights);
-        self.holds_on_remedied(sights);
-    }
-
-    fn holds(mut self, strategies: Strategies, mut minimum: u64, sights: &[Sight]) {
-        (minimum, self.preemption_bound) = scaled(minimum, self.preemption_bound);
+    /// Asserts the properties, and that all `sights` occur.
+    fn holds(mut self, sights: &[Sight]) {
+        (self.minimum, self.preemption_bound) = scaled(self.minimum, self.preemption_bound);
         let found = Arc::new(Mutex::new(Found::default()));
         let choices = choices(&options(&self.case, self.drive));
         let start = Instant::now();
         let iterations = choices.into_iter().map(|choices| {
             let setting = Setting {
                 case: self.case,
-                strategies,
                 drive: self.drive,
                 choices,
                 looks: self.looks,
@@ -113,34 +97,26 @@ impl Exploration {
         });
         let iterations: u64 = iterations.sum();
         let seconds = start.elapsed().as_secs_f64();
-        let name = format!("{} {}", self.case.name, named(strategies));
+        let name = self.case.name;
         println!(
             "{name} {:?} looks {}: {iterations} {seconds:.2}",
             self.drive, self.looks
         );
-        assert!(iterations >= minimum, "{name}: only {iterations}");
+        assert!(iterations >= self.minimum, "{name}: only {iterations}");
 
         let found = found.lock().expect("no interleaving failed");
         for (sight, _) in sights {
             assert!(found.sights.contains(sight), "{name}: never {sight}");
         }
-        self.agrees(strategies, &found.ends);
+        self.agrees(&found.ends);
     }
 
     fn explore(&self, setting: Setting, sights: Vec<Sight>, found: &Arc<Mutex<Found>>) -> u64 {
         let found = Arc::clone(found);
-        let name = format!(
-            "{} {} {:?}",
-            self.case.name,
-            named(setting.strategies),
-            setting.choices
-        );
+        let name = format!("{} {:?}", self.case.name, setting.choices);
         explore(&name, 1, self.preemption_bound, move || {
             let ran = run(&setting);
-            assert_reference(&setting.case, &ran);
-            if setting.strategies == Strategies::CORRECT {
-                assert_remedied(&setting.case, &ran);
-            }
+            assert_properties(&setting.case, &ran);
             let mut found = found
                 .lock()
                 .expect("an interleaving that fails is the last");
@@ -150,16 +126,14 @@ impl Exploration {
         })
     }
 
-    /// Asserts that the outcomes match the model's. Some may be missing in a bounded search, and for tasks on
-    /// upstream's broadcaster, where the shell chooses a case and closes in one atomic step.
-    fn agrees(&self, strategies: Strategies, found: &BTreeSet<Outcome>) {
+    /// Asserts that the outcomes match the model's. Some may be missing in a bounded search.
+    fn agrees(&self, found: &BTreeSet<Outcome>) {
         let name = self.case.name;
-        let expected = outcomes_of_model(name, strategies, self.drive);
+        let expected = outcomes_of_model(name, self.drive);
         let found: BTreeSet<String> = found.iter().map(ToString::to_string).collect();
         let surplus = listed(found.difference(&expected));
         let missing = listed(expected.difference(&found));
-        let prefers = self.drive == Drive::Task && strategies == Strategies::UPSTREAM;
-        let is_complete = missing.is_empty() || prefers || self.preemption_bound.is_some();
+        let is_complete = missing.is_empty() || self.preemption_bound.is_some();
         assert!(
             surplus.is_empty() && is_complete,
             "{name}: only the shell ends in\n{surplus}only the model ends in\n{missing}"
@@ -173,18 +147,10 @@ struct Found {
     ends: BTreeSet<Outcome>,
 }
 
-fn named(strategies: Strategies) -> &'static str {
-    if strategies == Strategies::CORRECT {
-        "remedied"
-    } else {
-        "reference"
-    }
-}
-
 /// Returns the outcomes in which the model of a case can end.
-fn outcomes_of_model(case: &str, strategies: Strategies, drive: Drive) -> BTreeSet<String> {
+fn outcomes_of_model(case: &str, drive: Drive) -> BTreeSet<String> {
     let snapshot = include_str!("../../snapshots/broadcast_outcomes.snap");
-    let heading = format!("{case} {} {drive:?}", named(strategies));
+    let heading = format!("{case} {drive:?}");
     let section = snapshot.lines().skip_while(|line| *line != heading).skip(1);
     let outcomes = section.map_while(|line| line.strip_prefix("  "));
     let outcomes: BTreeSet<String> = outcomes.map(str::to_owned).collect();
@@ -196,7 +162,7 @@ fn listed<'a>(ends: impl Iterator<Item = &'a String>) -> String {
     ends.flat_map(|end| ["  ", end, "\n"]).collect()
 }
 
-fn took(ran: &Ran, message: Option<u8>) -> bool {
+fn took(ran: &Ran, message: u8) -> bool {
     let mut returned = ran.returned();
     returned
         .any(|returned| matches!(returned, Returned::Taken(Ok(taken)) if taken.message == message))
@@ -205,7 +171,7 @@ fn took(ran: &Ran, message: Option<u8>) -> bool {
 /// Returns the message that a thread's only call took.
 fn taken_by(ran: &Ran, thread: usize) -> Option<u8> {
     match ran.threads[thread][0].returned {
-        Returned::Taken(Ok(taken)) => taken.message,
+        Returned::Taken(Ok(taken)) => Some(taken.message),
         _ => None,
     }
 }
@@ -215,15 +181,10 @@ fn received(ran: &Ran, wanted: Receipt) -> bool {
     returned.any(|returned| returned == Returned::Received(wanted))
 }
 
-/// Returns the number of Next calls that closed the channel.
-fn closed(ran: &Ran) -> usize {
-    let closes = |returned: &Returned| {
-        matches!(
-            returned,
-            Returned::Taken(Err(Stop::Cancelled | Stop::Ended))
-        )
-    };
-    ran.returned().filter(closes).count()
+/// Returns the number of Next calls that reported the end.
+fn ended(ran: &Ran) -> usize {
+    let is_end = |returned: &Returned| *returned == Returned::Taken(Err(Stop::Ended));
+    ran.returned().filter(is_end).count()
 }
 
 fn dropped(ran: &Ran) -> u64 {
@@ -242,12 +203,10 @@ fn left_before_removal(ran: &Ran, pending: usize) -> bool {
 #[test]
 fn next_takes_the_old_message_or_the_new_one() {
     let sights: [Sight; 2] = [
-        ("the old one", |ran| took(ran, Some(1)) && dropped(ran) == 0),
-        ("the new one", |ran| took(ran, Some(2)) && dropped(ran) == 1),
+        ("the old one", |ran| took(ran, 1) && dropped(ran) == 0),
+        ("the new one", |ran| took(ran, 2) && dropped(ran) == 1),
     ];
-    Exploration::of(W1, [2_000, 2_000])
-        .watched()
-        .holds_on_both(&sights);
+    Exploration::of(W1, 2_000).watched().holds(&sights);
 }
 
 /// Covers scenario W2 of the specification.
@@ -257,9 +216,9 @@ fn receive_can_drop_a_concurrently_received_message() {
     let sights: [Sight; 3] = [
         ("two dropped", |ran| dropped(ran) == 2),
         ("one dropped", |ran| dropped(ran) == 1),
-        ("the old one taken", |ran| took(ran, Some(1))),
+        ("the old one taken", |ran| took(ran, 1)),
     ];
-    Exploration::of(W2, [45_000, 44_000]).holds_on_both(&sights);
+    Exploration::of(W2, 44_000).holds(&sights);
 }
 
 /// Covers scenario W2 of the specification.
@@ -270,8 +229,8 @@ fn queue_is_always_bounded() {
         let mut looks = ran.looks.iter();
         looks.any(|look| look.locked && look.pending.is_empty())
     })];
-    let watched = Exploration::of(W2, [5_200, 5_100]).watched().bounded();
-    watched.holds_on_both(&sights);
+    let watched = Exploration::of(W2, 5_100).watched().bounded();
+    watched.holds(&sights);
 }
 
 /// Covers scenario W3 of the specification.
@@ -280,20 +239,15 @@ fn queue_drained_under_the_mutex_takes_the_message_and_drops_none() {
     let sights: [Sight; 1] = [("drained under the mutex", |ran| {
         left_before_removal(ran, 0) && received(ran, Receipt::Queued) && dropped(ran) == 0
     })];
-    Exploration::of(W3, [4_700, 3_500])
-        .watched()
-        .holds_on_both(&sights);
+    Exploration::of(W3, 3_500).watched().holds(&sights);
 }
 
 /// Covers scenario W4 of the specification.
 #[test]
-fn upstream_drops_despite_room_and_the_fix_appends() {
-    let watched = Exploration::of(W4, [1_200, 1_100]).watched();
-    watched.holds_on_reference(&[("dropped with room (B-3)", |ran| {
-        left_before_removal(ran, 1) && took(ran, Some(1)) && ran.end().pending == [3]
-    })]);
-    watched.holds_on_remedied(&[("appended by the second try", |ran| {
-        left_before_removal(ran, 1) && took(ran, Some(1)) && ran.end().pending == [2, 3]
+fn receive_that_finds_room_again_drops_none() {
+    let watched = Exploration::of(W4, 1_100).watched();
+    watched.holds(&[("appended by the second try", |ran| {
+        left_before_removal(ran, 1) && took(ran, 1) && ran.end().pending == [2, 3]
     })]);
 }
 
@@ -303,19 +257,17 @@ fn receive_precedes_close_or_is_rejected() {
     own_process!();
     let sights: [Sight; 4] = [
         ("rejected, and closed", |ran| {
-            received(ran, Receipt::Rejected) && closed(ran) == 1
+            received(ran, Receipt::Rejected) && ran.end().closed
         }),
         ("rejected, and not closed", |ran| {
-            received(ran, Receipt::Rejected) && closed(ran) == 0
+            received(ran, Receipt::Rejected) && !ran.end().closed
         }),
         ("dropped the oldest, and closed", |ran| {
-            received(ran, Receipt::DroppedOldest) && closed(ran) == 1
+            received(ran, Receipt::DroppedOldest) && ran.end().closed
         }),
-        ("taken", |ran| took(ran, Some(2))),
+        ("taken", |ran| took(ran, 2)),
     ];
-    Exploration::of(W5, [86_000, 86_000])
-        .long()
-        .holds_on_both(&sights);
+    Exploration::of(W5, 86_000).long().holds(&sights);
 }
 
 /// Covers scenario W5 of the specification.
@@ -325,23 +277,27 @@ fn close_waits_for_a_receive() {
     let sights: [Sight; 2] = [
         ("cancelled between R3 and R4, closed after R6", |ran| {
             let mut looks = ran.looks.iter();
-            looks.any(|look| look.locked && look.cancelled && !look.closed) && closed(ran) == 1
+            looks.any(|look| look.locked && look.cancelled && !look.closed) && ran.end().closed
         }),
         ("closed before R1", |ran| {
             let mut looks = ran.looks.iter();
             looks.any(|look| look.closed && look.counts.received == 1)
         }),
     ];
-    let watched = Exploration::of(W5, [12_000, 11_900]).watched().bounded();
-    watched.holds_on_both(&sights);
+    let watched = Exploration::of(W5, 11_900).watched().bounded();
+    watched.holds(&sights);
 }
 
 /// Covers scenario W5 of the specification.
 #[test]
 fn task_waits_for_a_receive_to_close() {
     own_process!();
-    let tasks = Exploration::of(W5, [193_000, 193_000]).of_tasks().long();
-    tasks.holds_on_remedied(&[("closed after waiting", |ran| ran.waited && closed(ran) == 1)]);
+    let tasks = Exploration::of(W5, 193_000).of_tasks().long();
+    tasks.holds(
+        &[("closed after waiting, and took the last message", |ran| {
+            ran.waited && ran.end().closed && took(ran, 2)
+        })],
+    );
 }
 
 /// Covers scenario W6 of the specification.
@@ -351,44 +307,36 @@ fn message_is_queued_or_rejected() {
     let sights: [Sight; 4] = [
         ("queued", |ran| received(ran, Receipt::Queued)),
         ("rejected", |ran| received(ran, Receipt::Rejected)),
-        ("taken", |ran| took(ran, Some(1))),
-        ("closed", |ran| closed(ran) == 1),
+        ("taken", |ran| took(ran, 1)),
+        ("closed", |ran| ran.end().closed),
     ];
-    Exploration::of(W6, [17_000, 17_000]).holds_on_both(&sights);
+    Exploration::of(W6, 17_000).holds(&sights);
 }
 
 /// Covers scenario W7 of the specification.
 #[test]
 fn two_concurrent_next_calls_close_once() {
-    let watched = Exploration::of(W7, [1_180, 1_180]).watched();
-    let both: Sight = ("both close", |ran| closed(ran) == 2);
-    watched.holds_on_reference(&[
-        both,
-        ("no message (B-1)", |ran| {
-            took(ran, None) && closed(ran) == 1
-        }),
-    ]);
-    watched.holds_on_remedied(&[both]);
+    let watched = Exploration::of(W7, 1_180).watched();
+    let both: Sight = ("both close", |ran| ended(ran) == 2);
+    watched.holds(&[both]);
 }
 
 /// Covers scenario W8 of the specification.
 #[test]
 fn waiting_next_is_woken_by_a_message() {
-    let threads = Exploration::of(W8A, [870, 870]).watched();
-    let tasks = Exploration::of(W8A, [1_880, 1_880]).watched().of_tasks();
-    threads.holds_on_both(&[("taken", |ran| took(ran, Some(1)))]);
-    tasks.holds_on_both(&[("taken after waiting", |ran| {
-        ran.waited && took(ran, Some(1))
-    })]);
+    let threads = Exploration::of(W8A, 870).watched();
+    let tasks = Exploration::of(W8A, 1_880).watched().of_tasks();
+    threads.holds(&[("taken", |ran| took(ran, 1))]);
+    tasks.holds(&[("taken after waiting", |ran| ran.waited && took(ran, 1))]);
 }
 
 /// Covers scenario W8 of the specification.
 #[test]
 fn waiting_next_is_woken_by_cancelling() {
-    let threads = Exploration::of(W8B, [1_740, 1_740]).watched();
-    let tasks = Exploration::of(W8B, [1_880, 1_880]).watched().of_tasks();
-    threads.holds_on_both(&[("closed", |ran| closed(ran) == 1)]);
-    tasks.holds_on_both(&[("closed after waiting", |ran| ran.waited && closed(ran) == 1)]);
+    let threads = Exploration::of(W8B, 1_740).watched();
+    let tasks = Exploration::of(W8B, 1_880).watched().of_tasks();
+    threads.holds(&[("closed", |ran| ended(ran) == 1)]);
+    tasks.holds(&[("closed after waiting", |ran| ran.waited && ended(ran) == 1)]);
 }
 
 /// Covers scenario W8 of the specification.
@@ -398,22 +346,21 @@ fn waiting_next_is_woken_by_its_caller() {
         let mut returned = ran.returned();
         returned.any(|returned| matches!(returned, Returned::Taken(Err(Stop::Caller(_)))))
     }
-    let threads = Exploration::of(W8C, [1_790, 1_790]).watched();
-    let tasks = Exploration::of(W8C, [1_900, 1_900]).watched().of_tasks();
-    threads.holds_on_both(&[("given up", gave_up)]);
-    tasks.holds_on_both(&[("given up after waiting", |ran| ran.waited && gave_up(ran))]);
+    let threads = Exploration::of(W8C, 1_790).watched();
+    let tasks = Exploration::of(W8C, 1_900).watched().of_tasks();
+    threads.holds(&[("given up", gave_up)]);
+    tasks.holds(&[("given up after waiting", |ran| ran.waited && gave_up(ran))]);
 }
 
 /// Covers scenario W8 of the specification.
 #[test]
 fn waiting_next_is_woken_while_another_closes() {
     own_process!();
-    let both: Sight = ("both close", |ran| closed(ran) == 2);
-    let threads = Exploration::of(W8D, [11_700, 11_700]).watched();
-    let tasks = Exploration::of(W8D, [8_700, 8_700]).watched().of_tasks();
-    threads.holds_on_both(&[both]);
-    tasks.holds_on_reference(&[("a task waits", |ran| ran.waited)]);
-    tasks.holds_on_remedied(&[both, ("a task waits", |ran| ran.waited)]);
+    let both: Sight = ("both close", |ran| ended(ran) == 2);
+    let threads = Exploration::of(W8D, 11_700).watched();
+    let tasks = Exploration::of(W8D, 8_700).watched().of_tasks();
+    threads.holds(&[both]);
+    tasks.holds(&[both, ("a task waits", |ran| ran.waited)]);
 }
 
 #[test]
@@ -422,8 +369,8 @@ fn each_message_reaches_one_of_two_waiting_consumers() {
         ("the first takes 1", |ran| taken_by(ran, 0) == Some(1)),
         ("the second takes 1", |ran| taken_by(ran, 1) == Some(1)),
     ];
-    let waits = Exploration::of(TWO_WAIT, [3_700, 3_700]).bounded();
-    waits.holds_on_both(&sights);
+    let waits = Exploration::of(TWO_WAIT, 3_700).bounded();
+    waits.holds(&sights);
 }
 
 /// Covers scenario W9 of the specification.
@@ -431,13 +378,11 @@ fn each_message_reaches_one_of_two_waiting_consumers() {
 fn blocked_publication_blocks_no_other_call() {
     own_process!();
     let sights: [Sight; 3] = [
-        ("closed meanwhile", |ran| ran.publishing && closed(ran) == 1),
+        ("closed meanwhile", |ran| ran.publishing && ran.end().closed),
         ("received meanwhile", |ran| {
             ran.publishing && received(ran, Receipt::DroppedOldest)
         }),
-        ("taken meanwhile", |ran| {
-            ran.publishing && took(ran, Some(2))
-        }),
+        ("taken meanwhile", |ran| ran.publishing && took(ran, 2)),
     ];
-    Exploration::of(W9, [15_000, 15_000]).holds_on_both(&sights);
+    Exploration::of(W9, 15_000).holds(&sights);
 }

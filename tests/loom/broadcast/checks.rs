@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use crate::broadcast::scenarios::{Call, Case, Returned};
 
-use crate::broadcast::Receipt;
+use crate::broadcast::{Receipt, Stop};
 
 use super::run::{Ended, Look, Ran};
 
-/// Asserts the properties that upstream satisfies: BRC-S1 to S6, S8 and S10.
-pub(super) fn assert_reference(case: &Case, ran: &Ran) {
+/// Asserts BRC-S1 to S11.
+pub(super) fn assert_properties(case: &Case, ran: &Ran) {
     for look in &ran.looks {
         let pending = look.pending.len() as u64;
         assert!(pending <= case.capacity.get(), "BRC-S2 bounded: {look:?}");
@@ -29,10 +29,11 @@ pub(super) fn assert_reference(case: &Case, ran: &Ran) {
     in_order(case, ran);
     once(case, ran, &returned);
     accounts(case, ran, &returned);
+    drops_only_when_full(case, ran);
+    end_comes_last(ran);
 }
 
-/// Also asserts the properties that need the fixes: BRC-S7 and S9.
-pub(super) fn assert_remedied(case: &Case, ran: &Ran) {
+fn drops_only_when_full(case: &Case, ran: &Ran) {
     for [before, after] in steps(ran) {
         // Only one R4 step ran between the two observations.
         let removed = before.locked
@@ -43,11 +44,14 @@ pub(super) fn assert_remedied(case: &Case, ran: &Ran) {
         let full = before.pending.len() as u64 == case.capacity.get();
         assert!(!removed || full, "BRC-S7 drop-only-when-full: {before:?}");
     }
-    let phantom = ran.returned().any(|returned| match returned {
-        Returned::Taken(Ok(taken)) => taken.message.is_none(),
-        _ => false,
-    });
-    assert!(!phantom, "BRC-S9 no-phantom: {ran:?}");
+}
+
+fn end_comes_last(ran: &Ran) {
+    let has_ended = ran
+        .returned()
+        .any(|it| it == Returned::Taken(Err(Stop::Ended)));
+    let is_drained = ran.end().closed && ran.end().pending.is_empty();
+    assert!(!has_ended || is_drained, "BRC-S11 end-comes-last: {ran:?}");
 }
 
 fn steps(ran: &Ran) -> impl Iterator<Item = [&Look; 2]> {
@@ -64,7 +68,7 @@ fn all_returned(ran: &Ran) -> Vec<u8> {
 /// The messages that a thread took, in order.
 fn taken(thread: &[Ended]) -> impl Iterator<Item = u8> {
     thread.iter().filter_map(|ended| match ended.returned {
-        Returned::Taken(Ok(taken)) => taken.message,
+        Returned::Taken(Ok(taken)) => Some(taken.message),
         _ => None,
     })
 }
@@ -127,8 +131,8 @@ fn once(case: &Case, ran: &Ran, returned: &[u8]) {
 }
 
 fn accounts(case: &Case, ran: &Ran, returned: &[u8]) {
-    let count = |wanted: &[Receipt]| {
-        let receipts = receives(ran).filter(|(_, receipt, _)| wanted.contains(receipt));
+    let count = |wanted: Receipt| {
+        let receipts = receives(ran).filter(|(_, receipt, _)| *receipt == wanted);
         receipts.count() as u64
     };
     let Look {
@@ -137,8 +141,8 @@ fn accounts(case: &Case, ran: &Ran, returned: &[u8]) {
     let told = [
         (case.pending.len() + receives(ran).count()) as u64,
         returned.len() as u64,
-        count(&[Receipt::DroppedOldest, Receipt::DroppedNewest]),
-        count(&[Receipt::Rejected]),
+        count(Receipt::DroppedOldest),
+        count(Receipt::Rejected),
     ];
     let counted = [
         counts.received,

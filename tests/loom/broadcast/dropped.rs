@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use loom::thread;
 
-use crate::broadcast::strategy::Strategies;
 use crate::broadcast::{Inbox, Receipt, Stop};
 use crate::explore::both_ways;
 use crate::tasks::{finish, poll_once};
@@ -18,7 +17,7 @@ fn assert_both_ways(
     case: impl Fn(Arc<Inbox<u8>>) -> bool + Send + Sync + 'static,
 ) {
     both_ways(name, minimum, None, move || {
-        case(Arc::new(Inbox::new(NonZeroU64::MIN, Strategies::CORRECT)))
+        case(Arc::new(Inbox::with_capacity(NonZeroU64::MIN)))
     });
 }
 

@@ -15,6 +15,8 @@ pub mod shell;
 #[allow(dead_code, reason = "tests take what they need")]
 mod scenarios;
 
+// The shell takes its calls from this module, which shadows the core's.
+pub mod call;
 mod cases;
 mod checks;
 mod dropped;

@@ -8,10 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::broadcast::scenarios::{Call, Case, Outcome, Returned};
 use loom::thread::{self, JoinHandle};
 
-use crate::broadcast::call::{Choice, Reason, Taken};
+use crate::broadcast::call::{Bug, Choice, Reason};
 use crate::broadcast::shell::Signal;
-use crate::broadcast::strategy::Strategies;
-use crate::broadcast::{Broadcaster, Counts, Inbox, PubSub, Stop};
+use crate::broadcast::{Broadcaster, Counts, Dequeued, Inbox, PubSub, Stop};
 use crate::sync::{Condvar, Mutex, lock};
 use crate::tasks::finish;
 
@@ -81,7 +80,7 @@ thread_local! {
 /// Runs the threads of a case in loom's current interleaving. Publications end after all other threads.
 pub(super) fn run(setting: &Setting) -> Ran {
     WAITED.set(false);
-    let broadcaster = Arc::new(prepared(&setting.case, setting.strategies));
+    let broadcaster = Arc::new(prepared(&setting.case));
     let inbox = broadcaster.inbox();
     let threads = 0..setting.case.threads.len();
     let signals = threads.clone().map(|thread| {
@@ -127,8 +126,8 @@ pub(super) fn run(setting: &Setting) -> Ran {
 }
 
 /// Returns the broadcaster in a case's initial state.
-pub(super) fn prepared(case: &Case, strategies: Strategies) -> Broadcaster<Gate, u8> {
-    let inbox = Inbox::new(case.capacity, strategies);
+fn prepared(case: &Case) -> Broadcaster<Gate, u8> {
+    let inbox = Inbox::with_capacity(case.capacity);
     for message in case.pending {
         inbox.receive(*message);
     }
@@ -197,40 +196,34 @@ impl Caller {
                 signal.set(Reason::Cancelled);
             }
             Call::Broadcast(message) => {
+                let inbox = self.broadcaster.inbox();
+                let _lock = Bug::PublishesLocked.is_seeded().then(|| inbox.lock());
                 let Ok(()) = self.broadcaster.broadcast(message);
             }
             _ => self.broadcaster.inbox().cancel(),
         }
     }
 
-    fn next(&self, choice: Choice) -> Result<Taken<u8>, Stop> {
+    fn next(&self, choice: Choice) -> Result<Dequeued<u8>, Stop> {
         let inbox = match &self.signals[self.thread] {
             Some((consumer, _)) => consumer,
             None => self.broadcaster.inbox(),
         };
-        let (result, waited) = match self.setting.drive {
-            Drive::Task => finish(Box::pin(inbox.take())),
-            Drive::Thread
-                if choice == Choice::Data && self.setting.strategies == Strategies::CORRECT =>
-            {
-                (inbox.blocking_take(), false)
+        match self.setting.drive {
+            Drive::Task => {
+                let (result, waited) = finish(Box::pin(inbox.take()));
+                WAITED.set(WAITED.get() || waited);
+                result
             }
-            // The public call always prefers a message, and hides an empty one.
-            Drive::Thread => return inbox.blocking_next(&[choice], inbox.lock()),
-        };
-        WAITED.set(WAITED.get() || waited);
-        let (message, missed) = match result {
-            Ok(taken) => (Some(taken.message), taken.missed),
-            // Upstream's shutdown is `Stop::Cancelled`, so this stands for its empty message (B-1).
-            Err(Stop::Ended) if self.setting.strategies == Strategies::UPSTREAM => (None, 0),
-            Err(stop) => return Err(stop),
-        };
-        Ok(Taken { message, missed })
+            Drive::Thread if choice == Choice::Data => inbox.blocking_take(),
+            // The public call always prefers a message.
+            Drive::Thread => inbox.blocking_next(&[choice], inbox.lock()),
+        }
     }
 }
 
 /// A transport that blocks publications until it is opened.
-pub(super) struct Gate {
+struct Gate {
     is_open: Mutex<bool>,
     opened: Condvar,
     under_way: AtomicBool,
@@ -245,7 +238,7 @@ impl Gate {
         }
     }
 
-    pub(super) fn open(&self) {
+    fn open(&self) {
         *lock(&self.is_open) = true;
         self.opened.notify_all();
     }

@@ -3,7 +3,6 @@
 use crate::broadcast::scenarios::{Call, Case};
 
 use crate::broadcast::call::Choice;
-use crate::broadcast::strategy::Strategies;
 
 /// How a Next waits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -13,11 +12,10 @@ pub(super) enum Drive {
     Task,
 }
 
-/// A case with the configuration of its broadcaster.
+/// A case with the way in which its threads make their calls.
 #[derive(Clone, Debug)]
 pub(super) struct Setting {
     pub(super) case: Case,
-    pub(super) strategies: Strategies,
     pub(super) drive: Drive,
     /// The preferred select case of each call of each thread.
     pub(super) choices: Vec<Vec<Choice>>,

@@ -5,19 +5,16 @@ use std::hash::Hash;
 use std::num::NonZeroU64;
 
 use common::cases;
-use concord_systems::broadcast::call::{Abort, Choice, Reason, Taken};
+use concord_systems::broadcast::call::{Choice, Reason};
 use concord_systems::broadcast::machine::{CallId, Input, Output, State};
-use concord_systems::broadcast::strategy::{
-    Close, Drained, Losses, Overflow, Publication, Shutdown, Strategies, Waiting,
-};
-use concord_systems::broadcast::{Channel, Receipt, Stop};
+use concord_systems::broadcast::{Channel, Dequeued, Receipt, Stop};
 use concord_systems::machine::Machine;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-fn state<M>(capacity: u64, strategies: Strategies) -> State<M> {
+fn state<M>(capacity: u64) -> State<M> {
     let capacity = NonZeroU64::new(capacity).expect("tests ask for room");
-    State::new(capacity, strategies)
+    State::with_capacity(capacity)
 }
 
 fn step<M: Clone + Eq + Hash + Debug>(state: &mut State<M>, input: Input<M>) -> Vec<Output<M>> {
@@ -32,8 +29,8 @@ fn advance(call: CallId) -> Input<u8> {
 }
 
 /// Returns the state of a broadcaster of capacity 1 after `inputs`.
-fn after(strategies: Strategies, inputs: &[Input<u8>]) -> State<u8> {
-    let mut state = state(1, strategies);
+fn after(inputs: &[Input<u8>]) -> State<u8> {
+    let mut state = state(1);
     for input in inputs {
         step(&mut state, input.clone());
     }
@@ -65,12 +62,9 @@ fn inputs_for_calls_that_are_not_in_progress_are_ignored() {
         Input::Withdraw { call },
     ];
     let states = [
-        after(Strategies::UPSTREAM, &[]),
-        after(Strategies::CORRECT, &[receive(0, 1), advance(0)]),
-        after(
-            Strategies::CORRECT,
-            &[Input::Next { call: 1 }, Input::Cancel],
-        ),
+        after(&[]),
+        after(&[receive(0, 1), advance(0)]),
+        after(&[Input::Next { call: 1 }, Input::Cancel]),
     ];
     for (state, input) in states
         .iter()
@@ -81,24 +75,14 @@ fn inputs_for_calls_that_are_not_in_progress_are_ignored() {
 }
 
 #[test]
-fn is_ordinary_is_false_if_cancelled_locked_or_dropping_newest() {
-    let channel = |overflow| {
-        Channel::<u8>::new(
-            NonZeroU64::MIN,
-            Strategies {
-                overflow,
-                ..Strategies::CORRECT
-            },
-        )
-    };
-    let mut all = [Strategies::CORRECT.overflow; 3].map(channel);
+fn is_ordinary_is_false_if_cancelled_or_locked() {
+    let mut all = [NonZeroU64::MIN; 3].map(Channel::<u8>::with_capacity);
     all[1].cancel();
     assert!(all[2].try_lock());
     assert_eq!(
         all.map(|channel| channel.is_ordinary()),
         [true, false, false]
     );
-    assert!(!channel(Overflow::Newest).is_ordinary());
 }
 
 /// Advances a call until it has returned or cannot go on, and returns the outputs.
@@ -112,80 +96,36 @@ fn finish(state: &mut State<u8>, call: CallId) -> Vec<Output<u8>> {
 }
 
 #[test]
-fn consumer_learns_of_dropped_messages_unless_losses_are_silent() {
-    for (losses, missed) in [(Losses::Told, 2), (Losses::Silent, 0)] {
-        let mut state = state(
-            1,
-            Strategies {
-                losses,
-                ..Strategies::CORRECT
-            },
-        );
-        for message in 1..=3 {
-            step(&mut state, receive(0, message));
-            finish(&mut state, 0);
-        }
-        step(&mut state, Input::Next { call: 1 });
-        let message = Some(3);
-        assert_eq!(
-            finish(&mut state, 1),
-            [Output::Taken(1, Ok(Taken { message, missed }))]
-        );
-    }
-}
-
-#[test]
-fn publication_under_the_mutex_blocks_the_next_one_until_it_ends() {
-    let publication = Publication::Locked;
-    let mut state = state(
-        1,
-        Strategies {
-            publication,
-            ..Strategies::CORRECT
-        },
-    );
-    let mut broadcast = |call| {
-        step(&mut state, Input::Broadcast { call, message: 7 });
-        finish(&mut state, call)
-    };
-    let published = |call| vec![Output::Publish { call, message: 7 }];
-    assert_eq!([broadcast(0), broadcast(1)], [published(0), vec![]]);
-    step(&mut state, Input::Published { call: 0, ok: true });
-    assert_eq!(finish(&mut state, 1), published(1));
-}
-
-#[test]
-fn blocking_removal_waits_if_a_consumer_took_the_message() {
-    let overflow = Overflow::OldestBlocking;
-    let mut state = state(
-        1,
-        Strategies {
-            overflow,
-            ..Strategies::CORRECT
-        },
-    );
-    step(&mut state, receive(0, 1));
+fn message_appended_during_the_shutdown_comes_before_the_end() {
+    let mut state = after(&[receive(0, 1)]);
     finish(&mut state, 0);
     step(&mut state, receive(0, 2));
-    while step(&mut state, advance(0)) != [Output::Full(0)] {
+    while step(&mut state, advance(0)) != [Output::Removed(0, 1)] {
         assert!(state.can_advance(0));
     }
+    // The consumer finds the queue empty and cancelled, and waits for the mutex.
+    step(&mut state, Input::Cancel);
     step(&mut state, Input::Next { call: 1 });
-    finish(&mut state, 1);
-    assert!(!state.can_advance(0));
-    assert_eq!(step(&mut state, advance(0)), [Output::Blocked(0)]);
+    assert_eq!(finish(&mut state, 1), []);
+    finish(&mut state, 0);
+
+    let (message, missed) = (2, 1);
+    let last = Output::Taken(1, Ok(Dequeued { message, missed }));
+    assert_eq!(finish(&mut state, 1), [last]);
+    step(&mut state, Input::Next { call: 1 });
+    assert_eq!(finish(&mut state, 1), [Output::Taken(1, Err(Stop::Ended))]);
 }
 
 #[test]
 fn inputs_for_calls_of_another_kind_are_ignored() {
     let (call, reason, ok) = (0, Reason::Cancelled, true);
-    let receives = after(Strategies::CORRECT, &[receive(call, 1)]);
+    let receives = after(&[receive(call, 1)]);
     is_ignored(&receives, Input::Signal { call, reason });
     is_ignored(&receives, Input::Published { call, ok });
-    let waits = after(Strategies::CORRECT, &[Input::Next { call }]);
+    let waits = after(&[Input::Next { call }]);
     is_ignored(&waits, Input::Published { call, ok });
     let message = 1;
-    let broadcasts = after(Strategies::CORRECT, &[Input::Broadcast { call, message }]);
+    let broadcasts = after(&[Input::Broadcast { call, message }]);
     is_ignored(&broadcasts, Input::Signal { call, reason });
     is_ignored(&broadcasts, Input::Published { call, ok });
     is_ignored(&broadcasts, Input::Withdraw { call });
@@ -194,7 +134,7 @@ fn inputs_for_calls_of_another_kind_are_ignored() {
 #[test]
 fn withdraw_is_ignored_after_a_call_takes_effect() {
     let call = 0;
-    let mut locked = after(Strategies::CORRECT, &[receive(call, 1), advance(call)]);
+    let mut locked = after(&[receive(call, 1), advance(call)]);
     is_ignored(&locked, Input::Withdraw { call });
     step(&mut locked, advance(call));
     step(&mut locked, advance(call));
@@ -203,7 +143,7 @@ fn withdraw_is_ignored_after_a_call_takes_effect() {
     let ended = [Input::Cancel, next, advance(call), advance(call)];
     for steps in [4, 3] {
         // Withdraws the call while it holds the mutex, or after it has chosen but before it has the mutex.
-        let mut state = after(Strategies::CORRECT, &ended[..steps]);
+        let mut state = after(&ended[..steps]);
         let before = state.clone();
         step(&mut state, Input::Withdraw { call });
         assert_eq!(state == before, steps == 4);
@@ -214,13 +154,13 @@ fn withdraw_is_ignored_after_a_call_takes_effect() {
 #[test]
 fn a_blocked_or_undecided_step_changes_nothing() {
     let inputs = [receive(0, 1), advance(0), receive(1, 2)];
-    let state = after(Strategies::UPSTREAM, &inputs);
+    let state = after(&inputs);
     let mut same = state.clone();
     assert_eq!(step(&mut same, advance(1)), [Output::Blocked(1)]);
     assert_eq!(same, state);
 
     let inputs = [Input::Cancel, receive(0, 1), advance(0), advance(0)];
-    let state = after(Strategies::UPSTREAM, &inputs);
+    let state = after(&inputs);
     for choice in [None, Some(Choice::Data)] {
         let mut same = state.clone();
         let outputs = step(&mut same, Input::Advance { call: 0, choice });
@@ -229,36 +169,11 @@ fn a_blocked_or_undecided_step_changes_nothing() {
     }
 }
 
-#[test]
-fn after_an_abort_every_input_is_ignored() {
-    let strategies = Strategies {
-        close: Close::Once,
-        ..Strategies::UPSTREAM
-    };
-    let next = Input::Next { call: 1 };
-    let inputs = [Input::Cancel, next, advance(1), advance(1), receive(0, 1)];
-    let mut state = after(strategies, &inputs);
-    step(&mut state, advance(0));
-    step(&mut state, advance(0));
-    let choice = Some(Choice::Queue);
-    let outputs = step(&mut state, Input::Advance { call: 0, choice });
-    assert_eq!(outputs, [Output::Aborted(Abort::AppendToClosed)]);
-    assert_eq!(state.aborted(), Some(Abort::AppendToClosed));
-    for input in [
-        receive(5, 1),
-        advance(0),
-        Input::Cancel,
-        Input::Next { call: 6 },
-    ] {
-        is_ignored(&state, input);
-    }
-}
-
 /// A discarded message is never kept beyond the end of its call.
 #[test]
 fn rejected_message_is_dropped_when_its_call_ends() {
     let message = std::sync::Arc::new(());
-    let mut state = state(1, Strategies::CORRECT);
+    let mut state = state(1);
     step(&mut state, Input::Cancel);
     let (call, held) = (0, message.clone());
     step(
@@ -301,40 +216,6 @@ fn input() -> impl Strategy<Value = Input<u8>> {
     ]
 }
 
-fn strategies() -> impl Strategy<Value = Strategies> {
-    let overflow = select(
-        &[
-            Overflow::Oldest,
-            Overflow::OldestIfStillFull,
-            Overflow::Newest,
-            Overflow::OldestBlocking,
-            Overflow::OldestUnlocked,
-        ][..],
-    );
-    let close = select(
-        &[
-            Close::Locked,
-            Close::Once,
-            Close::Bare,
-            Close::Unlocked,
-            Close::Repeated,
-        ][..],
-    );
-    let others = (any::<bool>(), any::<bool>(), any::<bool>());
-    (overflow, close, others, any::<bool>(), any::<bool>()).prop_map(
-        |(overflow, close, (drained, shutdown, losses), publication, waiting)| Strategies {
-            overflow,
-            drained: [Drained::NoMessage, Drained::Cancellation][usize::from(drained)],
-            shutdown: [Shutdown::Cancelled, Shutdown::End][usize::from(shutdown)],
-            losses: [Losses::Silent, Losses::Told][usize::from(losses)],
-            close,
-            publication: [Publication::Unlocked, Publication::Locked][usize::from(publication)],
-            waiting: [Waiting::Atomic, Waiting::Unchecked][usize::from(waiting)],
-            ..Strategies::CORRECT
-        },
-    )
-}
-
 /// Renames a message. The mapping is not injective, because the core does not even compare messages.
 fn name(message: u8) -> String {
     format!("m{}", message / 2)
@@ -366,10 +247,10 @@ fn renamed_output(output: Output<u8>) -> Output<String> {
             let message = name(message);
             Output::Publish { call, message }
         }
-        Output::Removed(call, message) => Output::Removed(call, message.map(name)),
+        Output::Removed(call, message) => Output::Removed(call, name(message)),
         Output::Taken(call, result) => {
-            let renamed: Result<_, Stop> = result.map(|taken| Taken {
-                message: taken.message.map(name),
+            let renamed: Result<_, Stop> = result.map(|taken| Dequeued {
+                message: name(taken.message),
                 missed: taken.missed,
             });
             Output::Taken(call, renamed)
@@ -391,11 +272,10 @@ proptest! {
     #[test]
     fn renaming_messages_commutes_with_step(
         capacity in 1..4_u64,
-        strategies in strategies(),
         inputs in prop::collection::vec(input(), 1..200),
     ) {
-        let mut numbers = state(capacity, strategies);
-        let mut names = state(capacity, strategies);
+        let mut numbers = state(capacity);
+        let mut names = state(capacity);
         for input in inputs {
             let outputs = step(&mut names, renamed_input(input.clone()));
             let numbered: Vec<_> = step(&mut numbers, input).into_iter().map(renamed_output).collect();

@@ -2,14 +2,12 @@
 //! code could otherwise deadlock by re-entering the inbox.
 
 use std::future::Future;
-use std::num::NonZeroU64;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 
 use concord_systems::broadcast::call::Reason;
-use concord_systems::broadcast::strategy::{Overflow, Strategies};
 use concord_systems::broadcast::{Inbox, Receipt, Stop};
 
 use super::inbox::inbox_of;
@@ -29,17 +27,8 @@ impl Drop for Caller {
 
 #[test]
 fn messages_are_dropped_outside_the_lock() {
-    let newest = Strategies {
-        overflow: Overflow::Newest,
-        ..Strategies::UPSTREAM
-    };
-    for (strategies, cancels, receipt) in [
-        (Strategies::CORRECT, false, Receipt::DroppedOldest),
-        (Strategies::UPSTREAM, false, Receipt::DroppedOldest),
-        (newest, false, Receipt::DroppedNewest),
-        (Strategies::CORRECT, true, Receipt::Rejected),
-    ] {
-        let inbox = Inbox::new(NonZeroU64::MIN, strategies);
+    for (cancels, receipt) in [(false, Receipt::DroppedOldest), (true, Receipt::Rejected)] {
+        let inbox = inbox_of(1);
         let heard = Arc::new(AtomicU64::new(0));
         let message = || Caller {
             inbox: inbox.clone(),

@@ -4,9 +4,8 @@
 use std::num::NonZeroU64;
 
 use common::cases;
-use concord_systems::broadcast::call::{Choice, Reason, Taken};
+use concord_systems::broadcast::call::{Choice, Reason};
 use concord_systems::broadcast::machine::{CallId, Input, Output, State};
-use concord_systems::broadcast::strategy::Strategies;
 use concord_systems::broadcast::{Broadcaster, Dequeued, Inbox, PubSub, Receipt, Stop};
 use concord_systems::machine::Machine;
 use proptest::prelude::*;
@@ -107,7 +106,7 @@ impl Core {
             self.input(Input::Signal { call, reason });
         }
         match self.run(call, &OFFER) {
-            Output::Taken(_, result) => Some(result.and_then(Taken::dequeued)),
+            Output::Taken(_, result) => Some(result),
             output => {
                 assert_eq!(output, Output::Parked(call));
                 None
@@ -231,16 +230,14 @@ proptest! {
     #[test]
     fn shell_refines_the_core(
         capacity in 1..4_u64,
-        remedied: bool,
         ops in prop::collection::vec(op(), 1..120),
     ) {
-        let strategies = if remedied { Strategies::CORRECT } else { Strategies::UPSTREAM };
         let capacity = NonZeroU64::new(capacity).expect("it is at least one");
-        let inbox = Inbox::new(capacity, strategies);
+        let inbox = Inbox::with_capacity(capacity);
         let mut both = Both {
             broadcaster: Broadcaster::new(Publisher, inbox),
             tasks: Default::default(),
-            core: Core(State::new(capacity, strategies)),
+            core: Core(State::with_capacity(capacity)),
         };
         for op in &ops {
             both.perform(op);

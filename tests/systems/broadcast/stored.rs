@@ -42,12 +42,12 @@ proptest! {
 
 #[test]
 fn receipts_and_stops_survive_every_format() {
-    use Receipt::{DroppedNewest, DroppedOldest, Queued, Rejected};
-    for receipt in [Queued, DroppedOldest, Rejected, DroppedNewest] {
+    use Receipt::{DroppedOldest, Queued, Rejected};
+    for receipt in [Queued, DroppedOldest, Rejected] {
         assert_loads_as(&receipt, &receipt);
     }
     let [cancelled, expired] = [Reason::Cancelled, Reason::Expired].map(Stop::Caller);
-    for stop in [cancelled, expired, Stop::Cancelled, Stop::Ended] {
+    for stop in [cancelled, expired, Stop::Ended] {
         assert_loads_as(&stop, &stop);
     }
 }

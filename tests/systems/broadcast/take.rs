@@ -5,7 +5,6 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use common::{cases, check_law};
-use concord_systems::broadcast::call::Taken;
 use concord_systems::broadcast::{Dequeued, Inbox, Stop};
 use proptest::prelude::*;
 
@@ -108,13 +107,4 @@ fn each_message_is_taken_or_missed() {
             taken.message + 1 == next
         })
     });
-}
-
-#[test]
-fn closed_queue_without_a_message_has_ended() {
-    let taken = Taken::<u8> {
-        message: None,
-        missed: 0,
-    };
-    assert_eq!(taken.dequeued(), Err(Stop::Ended));
 }

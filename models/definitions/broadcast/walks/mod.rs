@@ -9,11 +9,11 @@ use std::num::NonZeroU64;
 
 use concord_systems::broadcast::call::{Choice, Choices, NextStep, Reason, ReceiveStep};
 use concord_systems::broadcast::machine::{Call, CallId, Input, Output, State};
-use concord_systems::broadcast::strategy::{Overflow, Strategies};
 use concord_systems::broadcast::{Receipt, Stop};
 use concord_systems::machine::Machine as _;
 use serde_json::{Value, json};
 
+use super::variants::{DROPPED_WITH_ROOM, drop_with_room};
 use crate::checker::{Mark, MarkKind};
 use crate::registry::Variant;
 use crate::view::{Broadcast, Events, Observable, Reader};
@@ -40,6 +40,8 @@ struct Process {
     messages: u32,
     is_cancelled: bool,
     was_closed: bool,
+    /// Whether the driver drops a message where upstream does and the core does not (B-3).
+    drops_with_room: bool,
 }
 
 /// A thread's call as its caller sees it.
@@ -98,6 +100,12 @@ impl World for Process {
     fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
         let input = self.input(action);
         let mut outputs = Vec::new();
+        if self.drops_with_room
+            && let Input::Advance { call, .. } = input
+            && let Some(dropped) = drop_with_room(&mut self.core, call)
+        {
+            self.follow_output(action, dropped)?;
+        }
         self.core.step(input, &mut outputs);
         self.follow_call(action)?;
         for output in outputs {
@@ -162,18 +170,14 @@ impl Walked for Process {
     const VARIANTS: &'static [Variant] = &[Variant::mutant(
         "dropped_with_room",
         &[MATCHES_QUEUE.name],
-        "A Receive call that found the queue full drops the oldest message, even if there is room by then.",
+        DROPPED_WITH_ROOM,
     )];
 
     fn initial(setup: &Setup) -> Vec<Self> {
-        let mut strategies = Strategies::CORRECT;
-        if setup.variant.is_some() {
-            strategies.overflow = Overflow::Oldest;
-        }
         let mut all = Vec::new();
         for capacity in (1..=setup.size("capacity")).filter_map(NonZeroU64::new) {
             all.extend((2..=setup.size("threads")).map(|threads| Process {
-                core: State::new(capacity, strategies),
+                core: State::with_capacity(capacity),
                 threads: vec![Thread::Idle; threads],
                 queue: Queue {
                     capacity: capacity.get() as usize,
@@ -182,6 +186,7 @@ impl Walked for Process {
                 messages: 0,
                 is_cancelled: false,
                 was_closed: false,
+                drops_with_room: setup.variant.is_some(),
             }));
         }
         all
@@ -355,6 +360,12 @@ impl Process {
                     SELECTS_READY_CASE,
                     has_reason,
                     "Next wrongly reports that {stop}"
+                );
+                require!(
+                    ORDERLY_SHUTDOWN,
+                    stop != Stop::Ended || self.queue.messages.is_empty(),
+                    "Next reports the end, but the queue holds {:?}",
+                    self.queue.messages
                 );
                 Thread::Idle
             }

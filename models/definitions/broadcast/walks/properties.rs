@@ -5,7 +5,7 @@ use crate::world::Requirement;
 pub(super) const NO_PANIC: Requirement = Requirement {
     name: "no_panic",
     ids: "BRC-S1",
-    statement: "No interleaving appends to a closed queue or closes it twice.",
+    statement: "No interleaving appends to a closed queue.",
 };
 pub(super) const MATCHES_QUEUE: Requirement = Requirement {
     name: "matches_queue",
@@ -24,8 +24,9 @@ pub(super) const MUTUAL_EXCLUSION: Requirement = Requirement {
 };
 pub(super) const ORDERLY_SHUTDOWN: Requirement = Requirement {
     name: "orderly_shutdown",
-    ids: "BRC-S8 BRC-S10",
-    statement: "The queue closes only after cancellation, stays closed, and then accepts no message.",
+    ids: "BRC-S8 BRC-S10 BRC-S11",
+    statement: "The queue closes only after cancellation, stays closed, and then accepts no message. The end comes \
+                after its last message.",
 };
 pub(super) const SELECTS_READY_CASE: Requirement = Requirement {
     name: "selects_ready_case",

@@ -4,8 +4,7 @@ use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 use std::mem;
 
-use concord_systems::broadcast::Counts;
-use concord_systems::broadcast::call::Taken;
+use concord_systems::broadcast::{Counts, Dequeued};
 
 use super::properties::{ACCOUNTING, MATCHES_QUEUE};
 use crate::shared::Shared;
@@ -49,7 +48,7 @@ impl Queue {
         self.lost += count;
     }
 
-    pub(super) fn drop_oldest(&mut self, dropped: Option<u32>) -> Result<(), Violation> {
+    pub(super) fn drop_oldest(&mut self, dropped: u32) -> Result<(), Violation> {
         require!(
             MATCHES_QUEUE,
             self.messages.len() == self.capacity,
@@ -60,9 +59,12 @@ impl Queue {
         self.remove(dropped, "dropped")
     }
 
-    pub(super) fn take(&mut self, Taken { message, missed }: Taken<u32>) -> Result<(), Violation> {
+    pub(super) fn take(
+        &mut self,
+        Dequeued { message, missed }: Dequeued<u32>,
+    ) -> Result<(), Violation> {
         self.remove(message, "returned")?;
-        self.taken.extend(message);
+        self.taken.push(message);
         let expected = mem::take(&mut self.missed);
         require!(
             ACCOUNTING,
@@ -73,9 +75,7 @@ impl Queue {
         Ok(())
     }
 
-    fn remove(&mut self, message: Option<u32>, verb: &str) -> Result<(), Violation> {
-        let message = message
-            .ok_or_else(|| Violation::new(&MATCHES_QUEUE, format_args!("no message is {verb}")))?;
+    fn remove(&mut self, message: u32, verb: &str) -> Result<(), Violation> {
         require!(
             MATCHES_QUEUE,
             self.messages.front() == Some(&message),

@@ -45,7 +45,6 @@ pub trait StateLayout<M>: Sized {
         let free = match self.call(call) {
             Some(Call::Receive(receive)) => !receive.is_blocked(self.channel()),
             Some(Call::Next(next, _)) => !next.is_blocked(self.channel()),
-            Some(Call::Broadcast(Broadcast::Locking(_))) => !self.channel().is_locked(),
             Some(Call::Broadcast(Broadcast::Ready(_))) => true,
             Some(Call::Broadcast(Broadcast::Publishing)) | None => false,
         };
@@ -53,10 +52,7 @@ pub trait StateLayout<M>: Sized {
     }
 
     /// Handles an input, as [`Machine::step`](concord_base::machine::Machine::step) does for a `State`.
-    fn apply(&mut self, input: Input<M>, outputs: &mut Vec<Output<M>>)
-    where
-        M: Clone,
-    {
+    fn apply(&mut self, input: Input<M>, outputs: &mut Vec<Output<M>>) {
         step::apply(self, input, outputs);
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::message::{Abort, Choice, Reason, Receipt, Stop, Taken};
+use crate::message::{Abort, Choice, Dequeued, Reason, Receipt, Stop};
 
 /// The id of a call in progress, chosen by the caller.
 pub type CallId = u32;
@@ -53,12 +53,12 @@ pub enum Output<M> {
     },
     /// A Receive call found the queue full (R3), and has not yet removed the oldest message (R4).
     Full(CallId),
-    /// A Receive call removed the oldest message to make room (R4). `None` if the queue was empty by then.
-    Removed(CallId, Option<M>),
+    /// A Receive call removed the oldest message to make room (R4).
+    Removed(CallId, M),
     /// A Receive call returned, having queued or discarded its message.
     Received(CallId, Receipt),
     /// A Next call returned a message, or the reason why it took none.
-    Taken(CallId, Result<Taken<M>, Stop>),
+    Taken(CallId, Result<Dequeued<M>, Stop>),
     /// A Broadcast call returned. The flag says whether its message was published.
     Broadcast(CallId, bool),
     /// A Next call found nothing to do, and waits to be woken.

@@ -14,7 +14,6 @@ use serde::Serialize;
 use crate::call::{Next, Receive};
 use crate::channel::{Channel, Choices};
 use crate::message::{Abort, Reason};
-use crate::strategy::Strategies;
 
 /// A broadcaster and the calls in progress on it, of which any may take the next step.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -38,8 +37,6 @@ pub enum Call<M> {
 /// The progress of a call that publishes a message.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Broadcast<M> {
-    /// The call waits for the mutex before it publishes (`Publication::Locked` only).
-    Locking(M),
     /// The call is about to publish.
     Ready(M),
     /// The call waits for the transport to finish publishing.
@@ -49,13 +46,8 @@ pub enum Broadcast<M> {
 impl<M> State<M> {
     /// Creates a broadcaster without calls.
     pub const fn with_capacity(capacity: NonZeroU64) -> Self {
-        Self::new(capacity, Strategies::CORRECT)
-    }
-
-    /// Creates a broadcaster like [`State::with_capacity`], with the defects that `strategies` selects.
-    pub const fn new(capacity: NonZeroU64, strategies: Strategies) -> Self {
         Self {
-            channel: Channel::new(capacity, strategies),
+            channel: Channel::with_capacity(capacity),
             calls: SortedMap::new(),
             aborted: None,
         }

@@ -7,10 +7,8 @@ use concord_base::machine::Machine;
 
 use super::{Broadcast, Call, CallId, Input, Output, State, StateLayout};
 use crate::call::{Next, Progress, Receive, ReceiveStep};
-use crate::channel::{Channel, Choices};
-use crate::faulty;
+use crate::channel::Choices;
 use crate::message::{Choice, Reason};
-use crate::strategy::Publication;
 
 impl<M: Clone + Eq + Hash + Debug> Machine for State<M> {
     type Input = Input<M>;
@@ -23,7 +21,7 @@ impl<M: Clone + Eq + Hash + Debug> Machine for State<M> {
     }
 }
 
-pub(super) fn apply<M: Clone>(
+pub(super) fn apply<M>(
     core: &mut impl StateLayout<M>,
     input: Input<M>,
     outputs: &mut Vec<Output<M>>,
@@ -31,18 +29,13 @@ pub(super) fn apply<M: Clone>(
     if core.aborted().is_some() {
         return;
     }
-    let before = outputs.len();
     match input {
         Input::Receive { call, message } => {
             core.insert_call(call, Call::Receive(Receive::new(message)));
         }
         Input::Next { call } => core.insert_call(call, Call::Next(Next::new(), None)),
         Input::Broadcast { call, message } => {
-            let broadcast = match core.channel().strategies().publication {
-                Publication::Unlocked => Broadcast::Ready(message),
-                Publication::Locked => Broadcast::Locking(message),
-            };
-            core.insert_call(call, Call::Broadcast(broadcast));
+            core.insert_call(call, Call::Broadcast(Broadcast::Ready(message)));
         }
         Input::Cancel => {
             core.channel_mut().cancel();
@@ -54,7 +47,6 @@ pub(super) fn apply<M: Clone>(
         Input::Withdraw { call } => withdraw(core, call),
         Input::Advance { call, choice } => advance(core, call, choice, outputs),
     }
-    faulty::mutate(core.channel_mut(), &outputs[before..]);
 }
 
 /// Returns a function that selects `choice` if it is given, and otherwise the only ready case.
@@ -80,9 +72,6 @@ fn published<M>(
         return;
     }
     core.remove_call(call);
-    if core.channel().strategies().publication == Publication::Locked {
-        core.channel_mut().unlock();
-    }
     outputs.push(Output::Broadcast(call, ok));
 }
 
@@ -117,7 +106,7 @@ fn advance<M>(
             tell(core, call, progress, Output::Taken, outputs)
         }
         Call::Broadcast(broadcast) => {
-            outputs.extend(broadcast.advance(call, channel));
+            outputs.push(broadcast.advance(call));
             false
         }
     };
@@ -136,7 +125,7 @@ fn tell<M, T>(
 ) -> bool {
     outputs.push(match progress {
         Progress::More => return false,
-        Progress::Appended | Progress::Closed => {
+        Progress::Appended => {
             core.change_nexts(Next::wake);
             return false;
         }
@@ -159,11 +148,10 @@ fn tell<M, T>(
 
 impl<M> Broadcast<M> {
     /// Takes the next step of a Broadcast, which publishes its message once.
-    fn advance(&mut self, call: CallId, channel: &mut Channel<M>) -> Option<Output<M>> {
+    fn advance(&mut self, call: CallId) -> Output<M> {
         match std::mem::replace(self, Self::Publishing) {
-            Self::Locking(message) => faulty::lock_broadcast(self, message, call, channel),
-            Self::Ready(message) => Some(Output::Publish { call, message }),
-            Self::Publishing => Some(Output::Blocked(call)),
+            Self::Ready(message) => Output::Publish { call, message },
+            Self::Publishing => Output::Blocked(call),
         }
     }
 }

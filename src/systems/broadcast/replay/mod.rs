@@ -1,4 +1,7 @@
 //! Replays broadcaster traces (spec section 7).
+//!
+//! The core has none of upstream's defects. The interpreter adds those that a trace can show, by operating on the
+//! channel between two steps of a call.
 
 use std::io::{self, BufRead, Seek};
 use std::num::NonZeroU64;
@@ -8,23 +11,37 @@ use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Repl
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
-use crate::call::ReceiveStep;
+use crate::call::NextStep;
 use crate::channel::Choices;
-use crate::machine::{Call, CallId, Input, Output, State};
+use crate::machine::{Call, CallId, Input, Output, State, StateLayout as _};
 use crate::message::{Choice, Reason, Receipt, Stop, TOPIC};
-use crate::strategy::{Drained, Overflow, Strategies};
 
 type Message = Vec<u8>;
 
-const REFERENCES: References<Strategies> = References {
-    correct: Strategies::CORRECT,
-    upstream: Strategies::UPSTREAM,
+/// The defects of upstream that a replay reproduces.
+#[derive(Clone, Copy, Debug)]
+struct Defects {
+    /// Taking from a closed, empty queue succeeds without a message (B-1).
+    returns_no_message: bool,
+    /// A Receive call that has found the queue full drops a message even if there is room by then (B-3).
+    drops_with_room: bool,
+}
+
+const REFERENCES: References<Defects> = References {
+    correct: Defects {
+        returns_no_message: false,
+        drops_with_room: false,
+    },
+    upstream: Defects {
+        returns_no_message: true,
+        drops_with_room: true,
+    },
     defects: &[
         ("B-1", "a closed, empty queue returns no error", |it| {
-            it.drained = Drained::NoMessage;
+            it.returns_no_message = true;
         }),
         ("B-3", "room in the queue does not stop a drop", |it| {
-            it.overflow = Overflow::Oldest;
+            it.drops_with_room = true;
         }),
     ],
 };
@@ -42,9 +59,10 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
 /// # Errors
 /// If reading `source` fails.
 pub fn replay_against(source: impl BufRead + Seek, reference: Reference) -> io::Result<Replayed> {
-    REFERENCES.replay(source, reference, |words: &Words, strategies| {
+    REFERENCES.replay(source, reference, |words: &Words, defects| {
         Ok(Replay {
-            state: State::new(words.capacity, strategies),
+            state: State::with_capacity(words.capacity),
+            defects,
             open: None,
             outputs: Vec::new(),
         })
@@ -150,8 +168,9 @@ const BRIEF: CallId = 1;
 #[derive(Debug)]
 struct Replay {
     state: State<Message>,
-    /// The trace's name for the unfinished Receive call ([`OPEN`]), if there is one.
-    open: Option<String>,
+    defects: Defects,
+    /// The trace's name for the unfinished Receive call ([`OPEN`]) and its progress, if there is one.
+    open: Option<(String, Stage)>,
     /// A reused buffer, empty between steps.
     outputs: Vec<Output<Message>>,
 }
@@ -163,7 +182,7 @@ impl Interpreter for Replay {
         match op {
             Op::Receive { data, choice } => self.receive(data, choice),
             Op::ReceiveBegin { id, data, choice } => self.receive_begin(id, data, choice),
-            Op::ReceivePop(id) => self.receive_pop(&id),
+            Op::ReceivePop(id) => Ok(self.receive_pop(id)),
             Op::ReceivePush(id) => self.receive_push(&id),
             Op::Next { caller, choice } => self.next(caller, choice),
             Op::Cancel => {
@@ -199,25 +218,30 @@ impl Replay {
         self.input(Input::Receive { call, message });
         match self.run(call, choice)? {
             Output::Full(_) => {
-                self.open = Some(id);
+                self.open = Some((id, Stage::BeforeRemoval));
                 Ok(Answer::Returns(json!("full")))
             }
             output => Ok(self.received(output, call)),
         }
     }
 
-    fn receive_pop(&mut self, id: &str) -> Result<Answer, Flaw> {
-        if self.stage(id) != Some(Stage::BeforeRemoval) {
-            return Ok(Answer::Fails("no_such_receive"));
+    fn receive_pop(&mut self, id: String) -> Answer {
+        if self.stage(&id) != Some(Stage::BeforeRemoval) {
+            return Answer::Fails("no_such_receive");
+        }
+        self.open = Some((id, Stage::BeforeAppend));
+        if self.defects.drops_with_room {
+            // The call stays before its removal, and later finds room.
+            return hex(self.state.channel_mut().remove_oldest());
         }
         self.input(Input::Advance {
             call: OPEN,
             choice: None,
         });
         match self.outputs.pop() {
-            Some(Output::Removed(_, removed)) => Ok(Answer::Returns(hex(removed))),
+            Some(Output::Removed(_, removed)) => hex(Some(removed)),
             // The queue has room by now, so the call has appended its message and removed none.
-            None => Ok(Answer::Returns(Value::Null)),
+            None => hex(None),
             other => unreachable!("R4 answers {other:?}"),
         }
     }
@@ -239,18 +263,49 @@ impl Replay {
             let call = BRIEF;
             self.input(Input::Signal { call, reason });
         }
-        // Taking from a closed, empty queue is a case that a trace may name. Without B-1, it reports the cancellation.
         let channel = self.state.channel();
-        let is_cancellation = channel.is_closed() && !channel.offer().contains(Choice::Data);
-        let choice = match choice {
-            Some(Choice::Data) if is_cancellation => Some(Choice::Parent),
-            choice => choice,
+        let mut cases = self.state.choices(BRIEF);
+        let mut choice = choice;
+        // Taking from a closed, empty queue is a case that a trace may name. Without B-1, it reports the cancellation.
+        if channel.is_closed() && channel.is_empty() {
+            cases = cases.with(Choice::Data, self.defects.returns_no_message);
+            if choice == Some(Choice::Data) && !self.defects.returns_no_message {
+                choice = Some(Choice::Parent);
+            }
+        }
+        let answer = match choice.or(cases.only()) {
+            None if cases.is_empty() => Answer::Fails("would_block"),
+            Some(case) if cases.contains(case) => self.select(case),
+            _ => return Err(undecided(choice, cases)),
         };
-        Ok(match self.run(BRIEF, choice)? {
-            Output::Taken(_, Ok(taken)) => Answer::Returns(hex(taken.message)),
-            Output::Taken(_, Err(stop)) => Answer::Fails(code(stop)),
-            _ => self.withdraw(BRIEF),
-        })
+        self.state.remove_call(BRIEF);
+        Ok(answer)
+    }
+
+    /// Lets the current Next call take a case that is ready.
+    fn select(&mut self, case: Choice) -> Answer {
+        if case == Choice::Data && self.state.channel().is_empty() {
+            return hex(None);
+        }
+        loop {
+            // A trace may report the cancellation while messages are pending (B-4). The core's last step would take one.
+            if let Some(Call::Next(next, _)) = self.state.call(BRIEF)
+                && next.at() == NextStep::Unlock
+            {
+                self.state.channel_mut().unlock();
+                return Answer::Fails(code(Stop::Ended));
+            }
+            self.input(Input::Advance {
+                call: BRIEF,
+                choice: Some(case),
+            });
+            match self.outputs.pop() {
+                Some(Output::Taken(_, Ok(taken))) => return hex(Some(taken.message)),
+                Some(Output::Taken(_, Err(stop))) => return Answer::Fails(code(stop)),
+                Some(_) => return Answer::Fails("would_block"),
+                None => {}
+            }
+        }
     }
 
     fn broadcast(&mut self, message: Message, ok: bool) -> Result<Answer, Flaw> {
@@ -307,28 +362,18 @@ impl Replay {
             Output::Received(_, Receipt::Queued) => "queued",
             Output::Received(_, Receipt::DroppedOldest) => "dropped_oldest",
             Output::Received(_, Receipt::Rejected) => "rejected",
-            _ => return self.withdraw(call),
+            _ => {
+                self.input(Input::Withdraw { call });
+                return Answer::Fails("would_block");
+            }
         };
         Answer::Returns(json!(receipt))
     }
 
-    /// Withdraws a call that would block.
-    fn withdraw(&mut self, call: CallId) -> Answer {
-        self.input(Input::Withdraw { call });
-        Answer::Fails("would_block")
-    }
-
     /// Returns the progress of the unfinished Receive call, if the trace named it `id`.
     fn stage(&self, id: &str) -> Option<Stage> {
-        if self.open.as_deref() != Some(id) {
-            return None;
-        }
-        match self.state.call(OPEN)? {
-            Call::Receive(receive) if receive.at() == ReceiveStep::Remove => {
-                Some(Stage::BeforeRemoval)
-            }
-            _ => Some(Stage::BeforeAppend),
-        }
+        let (name, stage) = self.open.as_ref()?;
+        (name == id).then_some(*stage)
     }
 }
 
@@ -341,14 +386,14 @@ enum Stage {
     BeforeAppend,
 }
 
-fn hex(message: Option<Message>) -> Value {
-    json!(message.map(|message| HEXLOWER.encode(&message)))
+fn hex(message: Option<Message>) -> Answer {
+    Answer::Returns(json!(message.map(|message| HEXLOWER.encode(&message))))
 }
 
 fn code(stop: Stop) -> &'static str {
     match stop {
         Stop::Caller(Reason::Expired) => "deadline_exceeded",
-        Stop::Caller(Reason::Cancelled) | Stop::Cancelled | Stop::Ended => "context_canceled",
+        Stop::Caller(Reason::Cancelled) | Stop::Ended => "context_canceled",
     }
 }
 

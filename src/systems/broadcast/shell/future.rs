@@ -5,9 +5,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use super::{Inbox, NextOutcome, OFFER, preferred};
-use crate::Stop;
-use crate::call::{Next, Taken};
+use crate::call::Next;
 use crate::sync::on_drop;
+use crate::{Dequeued, Stop};
 
 /// The Next call of a task.
 pub(super) struct NextMessage<'a, M> {
@@ -28,7 +28,7 @@ impl<'a, M> NextMessage<'a, M> {
 }
 
 impl<M> Future for NextMessage<'_, M> {
-    type Output = Result<Taken<M>, Stop>;
+    type Output = Result<Dequeued<M>, Stop>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let inbox = self.inbox;

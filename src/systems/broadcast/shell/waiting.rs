@@ -10,7 +10,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::task::Waker;
 
 use super::signal::SignalId;
-use super::{Guard, Inbox, faulty};
+use super::{Guard, Inbox};
 use crate::sync::Ordering;
 
 /// The threads that wait in one way. They are interchangeable, so they are only counted.
@@ -19,7 +19,7 @@ pub(super) struct Threads {
     waiting: usize,
     /// On busy cores, a woken thread may not run for milliseconds. It is counted apart, so that the messages of that
     /// time wake other consumers, and cost no system call if there are none.
-    pub(super) woken: usize,
+    woken: usize,
 }
 
 impl Threads {
@@ -62,7 +62,7 @@ impl<M> Inbox<M> {
         inner.spinning.waiting += 1;
         let mut inner = self.shared.hint.wait(&self.shared.inner, inner);
         inner.spinning.leave();
-        faulty::sleep_unchecked(self, inner)
+        inner
     }
 
     pub(super) fn sleep<'a>(&'a self, mut inner: Guard<'a, M>) -> Guard<'a, M> {
@@ -99,7 +99,7 @@ impl<M> Inbox<M> {
     #[cold]
     fn wake_first(&self, mut inner: Guard<'_, M>) {
         // Each branch releases the lock first: a woken thread needs it, and a waker may call the inbox.
-        if inner.spinning.wake_one() || faulty::forgets_sleepers(&inner) {
+        if inner.spinning.wake_one() {
             self.release(inner);
             self.shared.hint.give();
         } else if inner.sleeping.wake_one() {
