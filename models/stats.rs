@@ -1,10 +1,9 @@
 //! The registry entry of the tweet statistics.
 
-use concord_model_definitions::replay;
-use concord_model_definitions::stats::{calls, layouts, repositories, store_failures};
+use concord_model_definitions::{replay, stats};
 
-use crate::checking;
 use crate::registry::{NotExpressible, Subject, System};
+use crate::{checking_upstream, fixed_upstream};
 
 #[doc(hidden)]
 pub use concord_model_definitions::stats::{Call, Identities, Stats};
@@ -16,6 +15,28 @@ pub const SYSTEM: System = System {
     models,
     replay: replay::stats,
     not_expressible: &[
+        replayed("T-5"),
+        replayed("T-7"),
+        replayed("T-9"),
+        replayed("T-10"),
+        replayed("T-13"),
+        fixed_upstream("T-6"),
+        fixed_upstream("T-15"),
+        fixed_upstream("T-17"),
+        NotExpressible {
+            id: "T-12",
+            reason: "No trace deletes a tweet, so the reference core has only the remedy, which \
+                the test deleting_a_tweet_removes_its_like checks.",
+        },
+        NotExpressible {
+            id: "T-14",
+            reason: "The patch repeated_like_raises shows it.",
+        },
+        NotExpressible {
+            id: "T-19",
+            reason: "The defect is in the list of a tweet's likers, for which neither a trace nor a \
+                node can ask.",
+        },
         NotExpressible {
             id: "T-11",
             reason: "The defect aborts the process on a reply whose parent id is present but \
@@ -34,14 +55,15 @@ pub const SYSTEM: System = System {
     ],
 };
 
-const CORE: &str = "Checks the current core, `stats::State`, which counter nodes run for posts.";
+/// Accounts for a defect that one node shows without any concurrency.
+const fn replayed(id: &'static str) -> NotExpressible {
+    NotExpressible {
+        id,
+        reason: "It needs no concurrency. The test correct_reference_names_each_known_defect shows \
+            it in a trace.",
+    }
+}
 
 fn models() -> Vec<Box<dyn Subject>> {
-    let groups = [
-        checking(CORE, layouts()),
-        checking(CORE, [repositories::model()]),
-        checking(CORE, [calls::model()]),
-        checking(CORE, [store_failures()]),
-    ];
-    groups.into_iter().flatten().collect()
+    checking_upstream(stats::models())
 }

@@ -50,7 +50,7 @@ fn machine_of<P: Protocol>(state: &State<P>) -> Option<&P::Machine> {
 /// Asserts, by compiling, that the nodes of each model run the real core.
 #[test]
 fn the_state_of_each_model_holds_the_core() {
-    type Stats = systems::stats::State<systems::stats::space::Small>;
+    type Stats = systems::stats::replay::State<systems::stats::space::Small>;
     let statistics: fn(&State<stats::Stats>) -> Option<&Stats> = machine_of;
     let members: fn(&State<pullsync::chain::Chain>) -> Option<&pullsync::chain::Member> =
         machine_of;

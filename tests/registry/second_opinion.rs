@@ -29,7 +29,6 @@ const SMALLER_BOUNDS: &[(&str, &str, u64)] = &[
     ("pullsync/restarts", "calls", 1),
     ("pullsync/stores", "calls", 1),
     ("stats/documented", "calls", 2),
-    ("stats/repositories", "calls", 2),
     ("stats/shipped", "calls", 2),
 ];
 

@@ -1,8 +1,9 @@
 //! Explains violations of the statistics' properties. The state records only a flag, so the values are recomputed from
 //! the counterexample.
 
+use concord_systems::stats::replay::State;
 use concord_systems::stats::space::Small;
-use concord_systems::stats::{Op, Returns, State};
+use concord_systems::stats::{Op, Returns};
 
 use crate::cluster::{Action, ActionOf, Effect, Event, Protocol as _, Publications, letter, token};
 use crate::merkle::{changed_writer, fall_text, fallen_entries};

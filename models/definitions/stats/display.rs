@@ -2,7 +2,7 @@
 
 use concord_systems::stats::Stat;
 use concord_systems::stats::disk::Local;
-use concord_systems::stats::space::{Small, Space};
+use concord_systems::stats::space::Small;
 use serde_json::Value;
 
 use crate::readable;
@@ -12,12 +12,10 @@ pub(super) fn counter_text((stat, id): (Stat, u8)) -> String {
     format!("{} of t{id}", stat.segment())
 }
 
-/// Returns a node's local records. `tweet` and `user` turn ids into names.
-pub(super) fn local<S: Space>(
-    local: &Local<S>,
-    tweet: impl Fn(&S::Id) -> String,
-    user: impl Fn(&S::Id) -> String,
-) -> Value {
+/// Returns a node's local records.
+pub(super) fn local(local: &Local<Small>) -> Value {
+    let tweet = |id: &u8| format!("t{id}");
+    let user = |id: &u8| format!("u{id}");
     let likes = local
         .likes
         .keys()
@@ -32,21 +30,12 @@ pub(super) fn local<S: Space>(
             .map_or(String::new(), |parent| format!(" to {}", tweet(parent)));
         format!("{}{parent} under {}", tweet(id), tweet(root))
     });
-    let counters = local.counters.iter().map(|((stat, id), count)| {
-        (
-            format!("{} of {}", stat.segment(), tweet(id)),
-            (*count).into(),
-        )
-    });
+    let counters = local.counters.iter();
+    let counters = counters.map(|(counter, count)| (counter_text(*counter), (*count).into()));
     readable::parts([
         ("likes", likes.collect()),
         ("retweets", retweets.collect()),
         ("replies", replies.collect()),
         ("counters", readable::parts(counters)),
     ])
-}
-
-/// Returns the local records of a node whose ids are numbers.
-pub(super) fn small_local(records: &Local<Small>) -> Value {
-    local(records, |id| format!("t{id}"), |id| format!("u{id}"))
 }

@@ -1,20 +1,18 @@
-//! Models of the tweet statistics: clusters in both key layouts, and the repositories of one node.
+//! Models of upstream's tweet statistics, which no node runs: clusters in both key layouts.
 //!
 //! With all fixes, the properties hold as long as no node loses its data. This design cannot tolerate that fault:
 //! `stats/documented@total_loss` allows it on the unchanged core (defect T-3). The counter survives the same workload.
 
-pub mod calls;
 mod causes;
 mod display;
 mod oracle;
 mod properties;
 mod protocol;
-pub mod repositories;
 mod variants;
 
 use concord_systems::stats::Op;
+use concord_systems::stats::replay::strategy::Strategies;
 use concord_systems::stats::space::Layout;
-use concord_systems::stats::strategy::Strategies;
 
 use crate::check::Check;
 use crate::checker::{Checkable, claims};
@@ -26,17 +24,13 @@ use properties::Cluster;
 
 pub use protocol::{Call, Identities, Stats};
 
-/// Returns the models of the two key layouts.
-pub fn layouts() -> [Precompiled<impl Checkable>; 2] {
+/// Returns the models of the two key layouts, and that of a failing store.
+pub fn models() -> [Precompiled<impl Checkable>; 3] {
     [
         Precompiled::new("stats/documented", documented, variants::documented()),
         Precompiled::new("stats/shipped", shipped, variants::shipped()),
+        Precompiled::new("stats/failures", failures, variants::failures()),
     ]
-}
-
-/// Returns the model `stats/failures`.
-pub fn store_failures() -> Precompiled<impl Checkable> {
-    Precompiled::new("stats/failures", failures, variants::failures())
 }
 
 /// The id of the tweet that most workloads use.

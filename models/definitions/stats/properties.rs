@@ -2,8 +2,9 @@
 
 use concord_systems::merkle::Disk as Store;
 use concord_systems::stats::disk::Disk;
-use concord_systems::stats::space::{Small, SmallKey, Space};
-use concord_systems::stats::{Op, Stat, State};
+use concord_systems::stats::replay::State;
+use concord_systems::stats::space::{Small, SmallKey};
+use concord_systems::stats::{Op, Stat};
 
 use crate::assumptions::{no_cut_link, no_disk_loss};
 use crate::checker::{Fairness, Stated};
@@ -118,6 +119,14 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         .id("STA-S6")
         .assumes(no_disk_loss())
             .witness("converged_after_every_fault")
+        .when(is_documented),
+        invariant!(
+            "error_visible",
+            hidden_error,
+            "If its store query fails, a read returns an error or the local counter."
+        )
+        .id("STA-S7")
+        .witness("rest_after_work")
         .when(is_documented),
         invariant!(
             "local_never_negative",
@@ -246,27 +255,30 @@ pub(super) fn stale_entry(node: usize, disk: &Disk<Small>, key: &SmallKey) -> Op
     })
 }
 
-fn negative_counter(cluster: &Cluster, state: &GlobalState) -> Option<String> {
-    at_some_node(cluster, state, |_, disk| {
-        wrapped_counter(disk, |id| format!("t{id}"))
+fn hidden_error(_: &Cluster, state: &GlobalState) -> Option<String> {
+    state.machines().find_map(|(node, machine)| {
+        let local = machine.local().counter(Stat::Likes, &TWEET)?;
+        let count = machine.count(Stat::Likes, &TWEET, true).ok()?;
+        (count != local).then(|| {
+            format!(
+                "if its store query fails, {} counts {count} {}, but its local counter is {local}",
+                node_name(node),
+                counter_text((Stat::Likes, TWEET))
+            )
+        })
     })
 }
 
-/// Describes a local counter that is so large that it must have wrapped. `tweet` turns an id into a name.
-pub(super) fn wrapped_counter<S: Space>(
-    disk: &Disk<S>,
-    tweet: impl Fn(&S::Id) -> String,
-) -> Option<String> {
-    let ((stat, id), count) = disk
-        .local
-        .counters
-        .iter()
-        .find(|(_, count)| **count >= 1 << 63)?;
-    Some(format!(
-        "the local counter of {} of {} wrapped below 0 to {count}",
-        stat.segment(),
-        tweet(id)
-    ))
+/// Describes a local counter that is so large that it must have wrapped.
+fn negative_counter(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    at_some_node(cluster, state, |_, disk| {
+        let mut counters = disk.local.counters.iter();
+        let (counter, count) = counters.find(|(_, count)| **count >= 1 << 63)?;
+        let counter = counter_text(*counter);
+        Some(format!(
+            "the local counter of {counter} wrapped below 0 to {count}"
+        ))
+    })
 }
 
 fn foreign_entry(_: &Cluster, state: &GlobalState) -> Option<String> {

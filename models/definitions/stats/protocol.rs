@@ -5,9 +5,10 @@ use std::sync::Arc;
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::{self, Block, Fetched, Image as _, Patience, SortedMap, SortedSet};
 use concord_systems::stats::disk::{Disk, Write};
+use concord_systems::stats::replay::strategy::Strategies;
+use concord_systems::stats::replay::{CallId, Input, Output, State};
 use concord_systems::stats::space::{Layout, Small, SmallKey};
-use concord_systems::stats::strategy::Strategies;
-use concord_systems::stats::{CallId, Failure, Input, Op, Output, Returns, Stat, State};
+use concord_systems::stats::{Failure, Op, Returns, Stat};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -350,7 +351,7 @@ impl Protocol for Stats {
         let store = crate::merkle::readable(&disk.store, |address, block| {
             format!("{} ({})", block_text(address), write_text(block))
         });
-        let local = display::small_local(&disk.local);
+        let local = display::local(&disk.local);
         readable::parts([("local", local), ("store", store)])
     }
 
@@ -421,7 +422,7 @@ impl Protocol for Stats {
 }
 
 /// Returns the action kind of a user's operation.
-pub(super) fn op_name<I>(op: &Op<I>) -> &'static str {
+fn op_name<I>(op: &Op<I>) -> &'static str {
     match op {
         Op::Like { .. } => "like",
         Op::Unlike { .. } => "unlike",
@@ -434,7 +435,7 @@ pub(super) fn op_name<I>(op: &Op<I>) -> &'static str {
     }
 }
 
-pub(super) fn op_text(op: &Op<u8>) -> String {
+fn op_text(op: &Op<u8>) -> String {
     let name = op_name(op);
     match op {
         Op::Like { tweet, user } | Op::Unlike { tweet, user } | Op::DeleteTweet { tweet, user } => {

@@ -3,7 +3,6 @@
 use concord_base::map::SortedSet;
 
 use super::block::{Disk, Ids};
-use super::state::Store;
 
 impl<I: Ids> Disk<I> {
     /// Returns whether every processed block is a head or an ancestor of a head (CTR-S12). O(blocks).
@@ -35,13 +34,5 @@ impl<I: Ids> Disk<I> {
                 parents.all(|parent| self.processed.contains(parent))
             })
         })
-    }
-}
-
-impl<I: Ids> Store<I> {
-    /// Returns whether no block is missing unnoticed (CTR-S13): every parent of a processed block is processed, unless
-    /// the store is marked dirty or is still fetching blocks.
-    pub fn holes_are_known(&self) -> bool {
-        self.disk.dirty || self.exchange.is_some() || self.disk.processed_is_closed()
     }
 }

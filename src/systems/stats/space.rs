@@ -13,7 +13,6 @@ use concord_merkle::{Block, Ids, SmallIds};
 use serde::{Deserialize, Serialize};
 
 use super::message::Stat;
-use super::strategy::Isolation;
 
 /// The order of a key's parts (STA-2).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -23,6 +22,15 @@ pub enum Layout {
     Documented,
     /// Keys are written with the node first and read without it, so no read finds a write (T-1).
     Shipped,
+}
+
+/// Whether ids are escaped in keys, and which entries under its prefix a sum includes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+pub enum Isolation {
+    /// Ids are not escaped, and a sum includes entries at any depth, even those of other ids (T-18).
+    AnyDepth,
+    /// Ids are escaped, and a sum includes only the entries exactly one segment below its prefix.
+    OwnEntries,
 }
 
 /// A key space: how keys are built and matched (STA-2), and how counts are encoded.
@@ -39,9 +47,6 @@ pub trait Space: Ids {
 
     /// Returns the id under which a retweet of the user's own tweet is stored (`OwnRetweet::Prefixed`).
     fn own_retweet(tweet: &Self::Id) -> Self::Id;
-
-    /// Returns whether the text of `id` begins with that of `start` (`Listing::StringPrefix`).
-    fn begins_with(id: &Self::Id, start: &Self::Id) -> bool;
 
     /// Returns the key under which `node` writes a statistic.
     fn key(format: Format, stat: Stat, id: &Self::Id, node: &Self::Node) -> Self::Key;
@@ -98,10 +103,6 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for
 
     fn own_retweet(tweet: &Arc<str>) -> Arc<str> {
         format!("RT:{tweet}").into()
-    }
-
-    fn begins_with(id: &Arc<str>, start: &Arc<str>) -> bool {
-        id.starts_with(start.as_ref())
     }
 
     fn key(format: Format, stat: Stat, id: &Arc<str>, node: &Arc<str>) -> Arc<str> {
@@ -192,11 +193,6 @@ impl Space for Small {
 
     fn own_retweet(tweet: &u8) -> u8 {
         tweet | 0x80
-    }
-
-    /// Returns whether the decimal text of `id` begins with that of `start`.
-    fn begins_with(id: &u8, start: &u8) -> bool {
-        [*id, id / 10, id / 100].contains(start) && (*start != 0 || *id == 0)
     }
 
     fn key(format: Format, stat: Stat, id: &u8, node: &u8) -> SmallKey {

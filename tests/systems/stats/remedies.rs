@@ -3,22 +3,18 @@
 use concord_systems::machine::Machine;
 use concord_systems::merkle;
 use concord_systems::stats::disk::{Change, Disk};
-use concord_systems::stats::space::{Layout, Small};
-use concord_systems::stats::strategy::{
-    Calls, Deletion, History, Isolation, LikeResult, Listing, OwnRetweet, PutFailure, PutValue,
-    QueryFailure, RepeatedLike, Repeats, RepliesUnder, ReplyParent, RetweetCounter, Strategies,
-    Subtraction,
+use concord_systems::stats::replay::strategy::{
+    Calls, History, LikeResult, OwnRetweet, PutFailure, QueryFailure, Repeats, ReplyParent,
+    Strategies,
 };
-use concord_systems::stats::{Failure, Input, Op, Output, Returns, Stat, State};
+use concord_systems::stats::replay::{Input, Output, State};
+use concord_systems::stats::space::{Isolation, Layout, Small};
+use concord_systems::stats::{Failure, Op, Returns, Stat};
 
 use super::rig::{Action, Fate, Reply, Rig};
 
 const DEFERRED: Fate = Fate {
     defers: true,
-    ..Fate::GOOD
-};
-const UNREADABLE: Fate = Fate {
-    read_fails: true,
     ..Fate::GOOD
 };
 const UNSTORED: Fate = Fate {
@@ -99,27 +95,6 @@ fn serialized_calls_keep_their_order() {
     differs(serial, &actions, 1, 2);
 }
 
-/// Covers defect T-4 of the specification.
-#[test]
-fn read_modify_write_undercounts_permanently() {
-    let rmw = |s: &mut Strategies| s.put_value = PutValue::ReadModifyWrite;
-    let overlap = [
-        like(0, DEFERRED),
-        like(2, Fate::GOOD),
-        FLUSH,
-        like(3, Fate::GOOD),
-        count(Stat::Likes),
-    ];
-    differs(rmw, &overlap, 3, 2);
-    let unreadable = [
-        like(0, Fate::GOOD),
-        like(2, Fate::GOOD),
-        like(3, UNREADABLE),
-        count(Stat::Likes),
-    ];
-    differs(rmw, &unreadable, 3, 1);
-}
-
 /// Covers defect T-5 of the specification.
 #[test]
 fn local_history_is_added_until_it_is_published() {
@@ -129,21 +104,6 @@ fn local_history_is_added_until_it_is_published() {
     differs(added, &seen, 0, 2);
     let next = [&upgrade[..], &[view(), count(Stat::Views)]].concat();
     differs(added, &next, 3, 3);
-}
-
-/// Covers defect T-6 of the specification.
-#[test]
-fn retweet_variants_undercount_or_double_count() {
-    let actions = [
-        retweet(0, 2),
-        retweet(0, 3),
-        retweet(0, 4),
-        count(Stat::Retweets),
-    ];
-    let only = |s: &mut Strategies| s.retweets = RetweetCounter::OnlyIfExists;
-    differs(only, &actions, 3, 0);
-    let twice = |s: &mut Strategies| s.retweets = RetweetCounter::Twice;
-    differs(twice, &actions, 3, 5);
 }
 
 /// Covers defect T-7 of the specification.
@@ -191,8 +151,7 @@ fn own_retweet_can_be_undone() {
 #[test]
 fn deleting_a_tweet_removes_its_like() {
     let actions = [like(2, Fate::GOOD), delete_tweet(2), count(Stat::Likes)];
-    let straight = |s: &mut Strategies| s.deletion = Deletion::Straight;
-    differs(straight, &actions, 1, 0);
+    assert_eq!(last(Strategies::CORRECT, &actions), Ok(Returns::Count(0)));
 }
 
 /// Covers defect T-13 of the specification.
@@ -200,27 +159,9 @@ fn deleting_a_tweet_removes_its_like() {
 fn repeated_like_retries_a_failed_put() {
     let repeatable = |s: &mut Strategies| s.put_failure = PutFailure::Repeatable;
     differs(repeatable, &[like(0, UNSTORED), like(0, Fate::GOOD)], 0, 1);
-    let mut logged = Strategies::UPSTREAM;
-    logged.put_failure = PutFailure::Logged;
     let failing = [like(0, UNSTORED)];
     let failed = Err(Failure::WriteFailed);
     assert_eq!(last(Strategies::UPSTREAM, &failing), failed);
-    assert_eq!(last(logged, &failing), Ok(Returns::Count(1)));
-}
-
-/// Covers defect T-14 of the specification.
-#[test]
-fn repeated_like_variant_increments_the_entry() {
-    let raises = |s: &mut Strategies| s.repeated_like = RepeatedLike::RaisesEntry;
-    let actions = [like(0, Fate::GOOD), like(0, Fate::GOOD), count(Stat::Likes)];
-    differs(raises, &actions, 1, 2);
-}
-
-/// Covers defect T-17 of the specification.
-#[test]
-fn root_variant_counts_replies_under_the_root() {
-    let root = |s: &mut Strategies| s.replies_under = RepliesUnder::Root;
-    differs(root, &[reply(3, 1, 2), count(Stat::Replies)], 1, 0);
 }
 
 /// Covers defect T-18 of the specification.
@@ -229,28 +170,6 @@ fn own_entries_do_not_leak() {
     let own = |s: &mut Strategies| s.isolation = Isolation::OwnEntries;
     let nested = Action::Put(Stat::Views, 0x21, 5, Fate::GOOD);
     differs(own, &[nested, count(Stat::Likes)], 5, 0);
-}
-
-/// Covers defect T-19 of the specification.
-#[test]
-fn exact_listing_excludes_likers_of_other_tweets() {
-    let likers = |listing| {
-        let mut strategies = Strategies::UPSTREAM;
-        strategies.listing = listing;
-        let mut rig = Rig::small(Layout::Documented, strategies);
-        rig.act(0, &call(0, [1, 2, 0]));
-        rig.act(0, &call(0, [10, 3, 0]));
-        rig.state(0).likers(&1)
-    };
-    assert_eq!(likers(Listing::StringPrefix), [2, 3]);
-    assert_eq!(likers(Listing::Exact), [2]);
-}
-
-#[test]
-fn wrapping_subtraction_underflows() {
-    let wraps = |s: &mut Strategies| s.subtraction = Subtraction::Wraps;
-    let actions = [reply(1, 3, 2), delete_reply(1, 1, 2), count(Stat::Replies)];
-    differs(wraps, &actions, 0, u64::MAX);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The core over texts and over small integers: renaming commutes with `step`.
 
-use concord_systems::stats::space::{Format, Layout, Small, SmallKey, Space, Text};
-use concord_systems::stats::strategy::{Isolation, Strategies};
+use concord_systems::stats::replay::strategy::Strategies;
+use concord_systems::stats::space::{Format, Isolation, Layout, Small, SmallKey, Space, Text};
 use concord_systems::stats::{Failure, Returns, Stat, TweetStats};
 use proptest::prelude::*;
 
@@ -30,14 +30,6 @@ fn text_of(format: Format, key: &SmallKey) -> String {
 
 /// Sample ids, both plain and nested.
 const IDS: [u8; 7] = [0, 1, 9, 12, 0x11, 0x21, 0x2c];
-
-#[test]
-fn small_id_prefixes_match_text_prefixes() {
-    for (id, start) in (0..16).flat_map(|id| (0..16).map(move |start| (id, start))) {
-        let expected = name(id).starts_with(&name(start));
-        assert_eq!(Small::begins_with(&id, &start), expected, "{id} {start}");
-    }
-}
 
 #[test]
 fn small_key_depth_matches_text_key_depth() {

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use concord_systems::merkle::driver::{Durable, Host, drive, exchange};
 use concord_systems::merkle::{self, Block, Image};
 use concord_systems::stats::disk::{Disk, Write};
+use concord_systems::stats::replay::strategy::Strategies;
+use concord_systems::stats::replay::{Input, Output, State};
 use concord_systems::stats::space::{Format, Layout, Small, Space};
-use concord_systems::stats::strategy::Strategies;
-use concord_systems::stats::{Failure, Input, Op, Output, Query, Returns, Stat, State};
+use concord_systems::stats::{Failure, Op, Query, Returns, Stat};
 
 pub(crate) type Reply<S> = Result<Returns<<S as Space>::Id>, Failure>;
 

@@ -1,17 +1,9 @@
 //! The small ids of the models behave as the text keys that they stand for.
 
+use concord_systems::stats::Stat;
 use concord_systems::stats::disk::Disk;
-use concord_systems::stats::space::{Format, Layout, Small, Space as _};
-use concord_systems::stats::strategy::Isolation;
-use concord_systems::stats::{Stat, State};
-
-#[test]
-fn id_prefix_matches_decimal_text_prefix() {
-    for (id, start) in (0..=u8::MAX).flat_map(|id| (0..=u8::MAX).map(move |start| (id, start))) {
-        let expected = id.to_string().starts_with(&start.to_string());
-        assert_eq!(Small::begins_with(&id, &start), expected, "{id}, {start}");
-    }
-}
+use concord_systems::stats::replay::State;
+use concord_systems::stats::space::{Format, Isolation, Layout, Small, Space as _};
 
 #[test]
 fn view_finds_its_own_keys_and_nested_ones_only_in_the_documented_layout() {

@@ -1,4 +1,9 @@
-//! Replays traces of the statistics (spec section 10).
+//! The reference core of the statistics, [`State`], and the replay of traces on it (spec section 10).
+
+mod message;
+mod state;
+mod step;
+pub mod strategy;
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Seek};
@@ -11,12 +16,13 @@ use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Repl
 use serde_json::{Value, json};
 
 use crate::disk::{self, Disk};
-use crate::message::{CallId, Failure, Input, Op, Output, Query, Returns, Stat};
-use crate::space::{Layout, Text};
-use crate::state::State;
-use crate::strategy::{
-    Calls, History, Isolation, LikeResult, OwnRetweet, PutFailure, QueryFailure, Repeats,
-    ReplyParent, Strategies,
+use crate::message::{Failure, Op, Query, Returns, Stat};
+use crate::space::{Isolation, Layout, Text};
+pub use message::{CallId, Input, Output};
+pub use state::State;
+use strategy::{
+    Calls, History, LikeResult, OwnRetweet, PutFailure, QueryFailure, Repeats, ReplyParent,
+    Strategies,
 };
 
 /// The identifier types of a replay: text keys, and blocks numbered in order of first appearance.
