@@ -40,6 +40,8 @@ pub(crate) trait Searched: World {
     const CALLS: &'static [&'static str];
     /// The name of each budget of faults, with the kinds that spend it.
     const FAULTS: &'static [(&'static str, &'static [&'static str])];
+    /// Like [`World::WITNESSES`], for situations that a preset reaches but the walks need not.
+    const RARE_WITNESSES: &'static [(&'static str, &'static str)] = &[];
 
     /// Returns the configurations that a search starts from.
     fn start(setup: &Setup) -> Vec<Self>;
@@ -108,7 +110,7 @@ impl<W: Searched> Preset<W> {
         Preset { allows, ..self }
     }
 
-    /// Requires that the search reaches one of [`World::WITNESSES`], which makes it evidence for these properties.
+    /// Requires that the search reaches one of its world's witnesses, which makes it evidence for these properties.
     ///
     /// The preset checks all other properties of its world too, but they may hold vacuously.
     pub(crate) fn reaches(
@@ -160,7 +162,8 @@ impl<W: Searched> Preset<W> {
             set(&mut setup, self.full);
         }
         let witnesses = Vec::from_iter(self.witnesses.iter().map(|(name, _)| {
-            let declared = W::WITNESSES.iter().find(|(known, _)| known == name);
+            let mut all = W::WITNESSES.iter().chain(W::RARE_WITNESSES);
+            let declared = all.find(|(known, _)| known == name);
             *declared.unwrap_or_else(|| panic!("`{name}` is not declared"))
         }));
         let witness_of = |requirement: &Requirement| {
