@@ -12,7 +12,8 @@
 //!
 //! If a liveness property holds only under fairness, its model has a variant named `unfair`, in which the property has
 //! `Fairness::default()`. A cycle must violate that variant, which shows that the fairness assumption is needed. On the
-//! correct model, the same cycle is unfair and therefore violates nothing.
+//! correct model, the same cycle is unfair and therefore violates nothing. A [`world`] has no such variant, because
+//! it may stop in any state that fairness does not rule out.
 
 mod assumptions;
 pub mod broadcast;
