@@ -1,10 +1,10 @@
 //! The registry entry of causal broadcast.
 
-use concord_model_definitions::causal::{node, reference};
+use concord_model_definitions::causal::{reference, world};
 use concord_model_definitions::replay;
 
 use crate::registry::{NotExpressible, Subject, System};
-use crate::{checking, checking_upstream, fixed_upstream};
+use crate::{checking_upstream, fixed_upstream, presets};
 
 /// The OR-set that a history of messages must yield, with which the tests of nodes compare theirs.
 pub use concord_model_definitions::causal::oracle;
@@ -19,18 +19,10 @@ pub const SYSTEM: System = System {
     not_expressible: NOT_EXPRESSIBLE,
 };
 
-const NODE: &str = "Checks the current core, `causal::replica::Replica`, which nodes run.";
-const CODEC: &str = "Checks the current core's decoder, `causal::framed`, which nodes run.";
-
 fn models() -> Vec<Box<dyn Subject>> {
-    let groups = [
-        checking_upstream([reference::model()]),
-        checking(CODEC, [node::wire::model()]),
-        checking(NODE, node::models()),
-        checking(NODE, [node::damage::model()]),
-        checking(NODE, [node::transfers::model()]),
-    ];
-    groups.into_iter().flatten().collect()
+    let mut models = presets(world::presets());
+    models.extend(checking_upstream([reference::model()]));
+    models
 }
 
 const NOT_EXPRESSIBLE: &[NotExpressible] = &[

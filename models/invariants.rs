@@ -47,7 +47,7 @@ pub fn counter() -> Invariants<Counter> {
 /// In the search, two of three nodes broadcast one message each, and the network can lose one packet.
 #[inline]
 pub fn causal() -> Invariants<Causal> {
-    Invariants::new(|added| named(causal::node::observed(), causal::world::model(), added))
+    Invariants::new(|added| named(causal::world::observed(), causal::world::model(), added))
 }
 
 /// Returns the models of pullsync nodes, without any property.

@@ -151,7 +151,7 @@ fn violated_comparison_names_the_flag_that_skips_it() {
     let text = expect(
         folder,
         2,
-        &["check", variant, "causal/wire", "--no-comparisons"],
+        &["check", variant, "broadcast/steps", "--no-comparisons"],
     );
     assert!(text.contains("nothing is selected"), "{text}");
 }

@@ -247,13 +247,13 @@ fn bound_flag_is_applied_and_saved() {
 #[test]
 fn refused_bound_names_the_models_that_accept_it() {
     for subcommand in ["check", "simulate"] {
-        let refused = concord(&[subcommand, "causal/damage", "--bound", "replicas=4"], b"");
+        let refused = concord(&[subcommand, "causal/framed", "--bound", "replicas=4"], b"");
         assert_eq!(refused.code, 2);
         let (_, accepting) = refused.errors.split_once("accept it are ").unwrap();
         let accepting = Vec::from_iter(accepting.trim().split(", "));
         assert!(accepting.contains(&"causal/network"), "{refused:?}");
         assert!(accepting.contains(&"causal/walks"), "{refused:?}");
-        let is_other_causal = |name: &&str| name.starts_with("causal/") && *name != "causal/damage";
+        let is_other_causal = |name: &&str| name.starts_with("causal/") && *name != "causal/framed";
         assert!(accepting.iter().all(is_other_causal), "{refused:?}");
     }
 }

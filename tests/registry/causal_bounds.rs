@@ -1,12 +1,12 @@
 //! Models under changed bounds, and their saved counterexamples.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-use concord::models::causal::SYSTEM;
+use concord::models::SYSTEMS;
 use concord::models::checker::{Limits, RerunVerdict};
 use concord::models::registry::{Budget, Subject};
 
 fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
-    let mut models = (SYSTEM.models)().into_iter();
+    let mut models = SYSTEMS.iter().flat_map(|system| (system.models)());
     let mut model = models.find(|model| model.name() == name).unwrap();
     for (bound, value) in bounds {
         model.set_bound(bound, *value).unwrap();
@@ -17,11 +17,16 @@ fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
 /// The release with storage format 2 repeated calls unchanged for `--bound calls`, and did not save the bounds of outages.
 #[test]
 fn a_counterexample_with_identical_added_calls_still_reruns() {
-    let bounds = [("identical_calls", 1), ("calls", 3), ("crashes", 0)];
-    let earlier = model("causal/restarts", &bounds);
-    let outcome = earlier.check(Some("unfair"), Budget::Quick, &Limits::default(), &());
+    let bounds = [("identical_calls", 1), ("calls", 4), ("crashes", 0)];
+    let earlier = model("stats/documented", &bounds);
+    let outcome = earlier.check(
+        Some("nothing_subscribes"),
+        Budget::Quick,
+        &Limits::default(),
+        &(),
+    );
     let mut saved = outcome.counterexamples[0].clone();
-    let current = model("causal/restarts", &[]);
+    let current = model("stats/documented", &[]);
     assert_ne!(
         current.reproduce(&saved, None).verdict(),
         RerunVerdict::Confirmed

@@ -154,16 +154,8 @@ fn faults_that_a_statement_allows_do_not_violate_it() {
             "timestamps_unique",
         ),
         ("catalog/histories", &[("crashes", 1)], "saves_linearizable"),
-        (
-            "causal/lost_disks",
-            &[("deaths", 1)],
-            "delivered_reaches_all",
-        ),
-        (
-            "causal/lost_disks",
-            &[("one_way_links", 1), ("calls", 1)],
-            "delivered_reaches_all",
-        ),
+        ("causal/lost_disks", &[("deaths", 1)], "eventual_delivery"),
+        ("causal/relay", &[("data_losses", 1)], "eventual_delivery"),
         (
             "counter/replicated",
             &[("deaths", 1), ("calls", 1)],
@@ -185,7 +177,7 @@ fn cores_hold_under_other_faults_of_the_real_network() {
     let crash = &[("crashes", 1), ("data_losses", 0)][..];
     for (name, bounds) in [
         ("counter/network", crash),
-        ("causal/network", crash),
+        ("causal/network", &[("crashes", 1), ("disconnects", 0)]),
         ("causal/network", &[("losses", 1)]),
         ("pullsync/network", crash),
         ("pullsync/network", &[("closes", 1), ("data_losses", 0)]),
@@ -213,7 +205,10 @@ fn divergence_after_a_block_is_lost_everywhere_names_that_assumption() {
 #[test]
 #[ignore = "long"]
 fn causal_delivery_survives_a_partition() {
-    let model = model("causal/writers", &[("calls", 2), ("partitions", 1)]);
+    let model = model(
+        "causal/relay",
+        &[("one_way_links", 4), ("crashes", 0), ("deaths", 0)],
+    );
     let outcome = check(&*model, None, &limits(2));
     assert!(outcome.run.complete);
     assert_eq!(outcome.counterexamples, []);

@@ -41,7 +41,6 @@ fn distinct_calls(walks: &[Vec<Value>], kind: &str) -> usize {
 fn added_calls_are_distinct() {
     for (name, calls, kind, writes) in [
         ("causal/framed", 4, "submit", 4),
-        ("causal/writers", 7, "submit", 7),
         ("pullsync/forgeries", 4, "put", 4),
         ("pullsync/stores", 6, "put", 6),
         ("pullsync/restarts", 6, "delete", 3),

@@ -62,7 +62,7 @@ fn added_nodes_take_part_and_converge() {
     let faultless = [("crashes", 0), ("data_losses", 0)];
     for (name, calls, most, property) in [
         ("counter/transfer", ("writers", 1), 4, "convergence"),
-        ("causal/restarts", ("calls", 1), 3, "delivered_reaches_all"),
+        ("causal/logs", ("calls", 0), 4, "eventual_delivery"),
         ("pullsync/stores", ("calls", 1), 4, "eventual_replication"),
     ] {
         let mut fewer_states = 0;

@@ -67,11 +67,6 @@ pub(super) mod framed {
         submit(request!(FramedRequest::Create: mailbox, tag))
     }
 
-    /// Returns a call that deletes a mailbox.
-    pub(in crate::causal) fn delete(mailbox: &str) -> Call {
-        submit(request!(FramedRequest::Delete: mailbox))
-    }
-
     /// Returns a call that appends a mail, whose file name is its tag.
     pub(in crate::causal) fn append(mailbox: &str, tag: &str) -> Call {
         submit(request!(FramedRequest::Append: mailbox, tag, content = tag.to_owned()))

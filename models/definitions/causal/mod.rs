@@ -1,15 +1,13 @@
-//! Models of causal broadcast: a group of nodes on a simulated cluster.
+//! Models of causal broadcast.
 //!
-//! The models in `node` and `walks` check the current core, which nodes run. The one in `reference` checks upstream's
-//! design.
+//! Those in `world` check the current core, which nodes run. The one in `reference` checks upstream's design.
 
 mod calls;
 mod display;
-pub mod node;
 pub mod oracle;
 mod records;
 pub mod reference;
-mod text;
+pub(crate) mod text;
 pub mod world;
 
 use std::sync::Arc;

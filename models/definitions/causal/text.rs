@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use concord_systems::causal::replay::{Operation, Request, Settings, TextRequest};
-use concord_systems::causal::{FramedRequest, Node, framed};
+use concord_systems::causal::{FramedRequest, MessageId, Node, framed};
 
 use crate::cluster::letter;
 use crate::violation::joined;
@@ -129,4 +129,9 @@ fn request_text(request: &Request) -> String {
             } => format!("store {mailbox} {rmv_tag} as {add_tag}"),
         },
     }
+}
+
+/// Formats a message's id as `a1@7`, where 7 is the incarnation.
+pub(crate) fn id_text(id: MessageId) -> String {
+    format!("{}{}@{}", name(id.member), id.seq, id.incarnation)
 }

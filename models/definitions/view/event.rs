@@ -60,7 +60,7 @@ impl Event {
         match bound {
             "registrations" => Event::Register,
             "closes" => Event::Shutdown,
-            "crashes" | "deaths" => Event::Crash,
+            "crashes" | "restarts" | "deaths" => Event::Crash,
             "data_losses" => Event::DiskLoss,
             "backups" | "restores" | "rollbacks" => Event::Restore,
             _ => Event::NetworkFault,

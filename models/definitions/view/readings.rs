@@ -11,7 +11,7 @@ use concord_systems::counter::keys::saturate;
 
 use super::Reader;
 use crate::catalog::display::view;
-use crate::causal::node::id_text;
+use crate::causal::text::id_text;
 use crate::violation::{braced, joined};
 
 /// A counter node. Each map has every key of the model.

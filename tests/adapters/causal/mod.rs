@@ -1,6 +1,7 @@
 //! Causal nodes with their files and connections.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod fifo;
 mod migration;
 mod replica;
 mod sim;

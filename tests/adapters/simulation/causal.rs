@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use concord_checker::history::Model as DataType;
 use concord_node::{Context, Node, Nodes, Scenario};
-use concord_systems::causal::replica::{Commit, Defect, Replica, Store, Update};
+use concord_systems::causal::replica::{Commit, Replica, Store, Update};
 use concord_systems::causal::{self, FramedRequest, Group, Name, Settings};
 use data_encoding::BASE64;
 use serde_json::{Value, json};
 
+use crate::fifo::Order;
 use crate::{NAMES, assert_passes, assert_violates, incarnation, scenario};
 
 pub(crate) const USER: &str = "u";
@@ -54,7 +55,7 @@ impl Member {
         Member {
             unlisted: mailboxes.iter().collect(),
             mailboxes,
-            replica: replica.with_defect(*context.config()),
+            replica,
             disk,
             unsynced: Vec::new(),
         }
@@ -142,6 +143,7 @@ impl Node for Member {
 
     fn receive(&mut self, from: usize, text: String, context: &mut Context<Self>) {
         let update = Update::from_bytes(&BASE64.decode(text.as_bytes()).unwrap().into()).unwrap();
+        let update = context.config::<Order>().applied_to(update, &self.replica);
         let (commit, answer) = self.replica.receive(update).unwrap();
         if let Some(commit) = commit {
             self.write(commit, context);
@@ -184,22 +186,22 @@ impl Node for Member {
 }
 
 /// The final view must have each acknowledged mailbox, unless its node lost its data.
-fn members(scenario: Scenario, defect: Option<Defect>) -> Nodes<Member> {
-    Nodes::replayed(scenario.eventual(DataType::Set)).config(defect)
+fn members(scenario: Scenario, order: Order) -> Nodes<Member> {
+    Nodes::replayed(scenario.eventual(DataType::Set)).config(order)
 }
 
 #[test]
 fn messages_are_delivered_once_and_in_causal_order() {
-    assert_passes(members(scenario(), None));
+    assert_passes(members(scenario(), Order::Causal));
 }
 
 #[test]
 fn delivery_stays_causal_after_data_losses() {
-    assert_passes(members(scenario().data_losses(5), None));
+    assert_passes(members(scenario().data_losses(5), Order::Causal));
 }
 
 #[test]
 fn delivery_in_the_order_of_each_sender_is_found() {
-    let nodes = members(scenario(), Some(Defect::FifoDelivery));
+    let nodes = members(scenario(), Order::Fifo);
     assert_violates(nodes, "assertions", "overtaken its cause");
 }

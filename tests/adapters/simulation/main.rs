@@ -4,6 +4,8 @@
 
 mod causal;
 mod counter;
+#[path = "../causal/fifo.rs"]
+mod fifo;
 mod proofs;
 
 use common::{seed, soak};

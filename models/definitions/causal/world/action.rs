@@ -1,4 +1,4 @@
-//! The steps of `causal/walks`.
+//! The steps of the world.
 
 use std::fmt::{self, Display};
 
@@ -9,7 +9,7 @@ use super::journal::{Damage, Tear};
 use crate::checker::{Mark, MarkKind};
 use crate::cluster::letter;
 
-/// The action kinds with their weights. The faults of a disk are enabled only while its host is down.
+/// The action kinds of the walks, with their weights. The faults of a disk are enabled only while its host is down.
 pub(super) const KINDS: &[(&str, u32)] = &[
     ("select", 50),
     ("aim", 12),
@@ -72,12 +72,15 @@ pub(super) enum Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum HostStep {
+    /// A call on the selected element.
     Call(Operation),
+    CallOn(Operation, Element),
     /// Discards the transfers of silent peers.
     Expire,
     Checkpoint,
     /// Begins a checkpoint that fails at the aimed operation.
     InterruptCheckpoint,
+    InterruptCheckpointAfter(u8),
     Close,
     Crash,
     /// A crash, a start and a call. Such shortcuts make histories with many incarnations common.
@@ -87,7 +90,12 @@ pub(super) enum HostStep {
     FailSync,
     /// Lets the aimed operation fail, counted from now on.
     FailOperation,
+    FailAfter(u8),
+    /// Lets the environment refuse the next write.
+    FailEnvironment,
     Start,
+    /// A start whose disk fails after this number of operations.
+    InterruptStartAfter(u8),
     /// Undoes the unsynced changes that the bits select.
     LosePower(u8),
     /// Tears the journal entry that has this number of later ones.
@@ -95,6 +103,8 @@ pub(super) enum HostStep {
     /// Damages the journal entry that has this number of later ones.
     Damage(usize, Damage),
     ScanCopies,
+    /// Like `ScanCopies`, but with every layout of the copied entries.
+    ScanAllCopies,
     LoseCheckpoint,
     LoseDisk,
     Backup,
@@ -109,6 +119,8 @@ pub(super) enum HostStep {
 pub(super) enum LinkStep {
     /// A request with all its answers, which keeps walks short.
     Exchange,
+    /// An exchange over connections that each break after one piece, while the listener's own connection is broken.
+    WeakExchange,
     Request,
     DeliverRequest,
     DeliverReply,
@@ -117,7 +129,10 @@ pub(super) enum LinkStep {
     DeliverStray,
     Malformed,
     Duplicate,
+    /// Breaks the connection. Its packet may still arrive.
     Disconnect,
+    /// Breaks the connection, and loses its packet.
+    Lose,
     Cut,
     Heal,
 }
@@ -136,12 +151,16 @@ impl Action {
             Self::Select(_) => "select",
             Self::Aim(_) => "aim",
             Self::Host(_, step) => match step {
-                HostStep::Call(operation) => operation.name(),
+                HostStep::Call(operation) | HostStep::CallOn(operation, _) => operation.name(),
                 HostStep::Checkpoint => "checkpoint",
                 HostStep::Expire => "expire",
-                HostStep::InterruptCheckpoint => "interrupt_checkpoint",
+                HostStep::InterruptCheckpoint | HostStep::InterruptCheckpointAfter(_) => {
+                    "interrupt_checkpoint"
+                }
                 HostStep::Close => "close",
-                HostStep::FailOperation => "fail_operation",
+                HostStep::FailOperation | HostStep::FailAfter(_) => "fail_operation",
+                HostStep::FailEnvironment => "fail_environment",
+                HostStep::InterruptStartAfter(_) => "interrupt_start",
                 HostStep::LosePower(_) => "lose_power",
                 HostStep::Crash => "crash",
                 HostStep::FailSync => "fail_sync",
@@ -149,7 +168,7 @@ impl Action {
                 HostStep::Tear(..) => "tear",
                 HostStep::Damage(..) => "damage",
                 HostStep::LoseCheckpoint => "lose_checkpoint",
-                HostStep::ScanCopies => "scan_copies",
+                HostStep::ScanCopies | HostStep::ScanAllCopies => "scan_copies",
                 HostStep::Restart => "restart",
                 HostStep::Fork => "fork",
                 HostStep::LoseDisk => "lose_disk",
@@ -161,6 +180,7 @@ impl Action {
             },
             Self::Link(_, _, step) => match step {
                 LinkStep::Exchange => "exchange",
+                LinkStep::WeakExchange => "weak_exchange",
                 LinkStep::Request => "request",
                 LinkStep::DeliverRequest | LinkStep::DeliverReply => "deliver",
                 LinkStep::DeliverLateReply => "deliver_late",
@@ -168,6 +188,7 @@ impl Action {
                 LinkStep::Malformed => "malformed",
                 LinkStep::Duplicate => "duplicate",
                 LinkStep::Disconnect => "disconnect",
+                LinkStep::Lose => "lose",
                 LinkStep::Cut => "cut",
                 LinkStep::Heal => "heal",
             },
@@ -182,7 +203,7 @@ impl Action {
         };
         let (kind, host) = match self {
             Self::Select(_) | Self::Aim(_) => return None,
-            Self::Link(dialer, listener, LinkStep::Exchange) => {
+            Self::Link(dialer, listener, LinkStep::Exchange | LinkStep::WeakExchange) => {
                 return Some(message(dialer, listener, "exchange"));
             }
             Self::Link(dialer, listener, LinkStep::DeliverRequest) => {
@@ -210,6 +231,10 @@ impl Display for Action {
                 let listener = host_name(listener);
                 match step {
                     LinkStep::Exchange => write!(f, "{dialer} exchanges updates with {listener}"),
+                    LinkStep::WeakExchange => write!(
+                        f,
+                        "{dialer} exchanges updates with {listener}, one piece per connection"
+                    ),
                     LinkStep::Request => write!(f, "{dialer} sends a request to {listener}"),
                     LinkStep::DeliverRequest => {
                         write!(f, "{listener} receives the request of {dialer}")
@@ -230,6 +255,7 @@ impl Display for Action {
                         write!(f, "the update on {dialer}->{listener} is duplicated")
                     }
                     LinkStep::Disconnect => write!(f, "the connection {dialer}->{listener} breaks"),
+                    LinkStep::Lose => write!(f, "the update on {dialer}->{listener} is lost"),
                     LinkStep::Cut => write!(f, "{dialer} can no longer dial {listener}"),
                     LinkStep::Heal => write!(f, "{dialer} can dial {listener} again"),
                 }
@@ -242,6 +268,21 @@ impl Display for HostStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Call(operation) => return write!(f, "gets the call `{}`", operation.name()),
+            Self::CallOn(operation, element) => {
+                return write!(f, "gets the call `{}` on {element}", operation.name());
+            }
+            Self::InterruptCheckpointAfter(count) => {
+                return write!(
+                    f,
+                    "writes a checkpoint, and its disk fails after {count} operations"
+                );
+            }
+            Self::InterruptStartAfter(count) => {
+                return write!(f, "starts, and its disk fails after {count} operations");
+            }
+            Self::FailAfter(count) => {
+                return write!(f, "has a disk that fails after {count} operations");
+            }
             Self::Tear(age, tear) => {
                 return write!(f, "loses power: {tear:?} at entry {} from the end", age + 1);
             }
@@ -262,9 +303,12 @@ impl Display for HostStep {
             Self::Checkpoint => "writes a checkpoint",
             Self::Crash => "crashes",
             Self::FailSync => "will crash after its next append",
+            Self::FailEnvironment => "will fail to record its next write",
             Self::Start => "starts",
             Self::LoseCheckpoint => "loses its checkpoint",
-            Self::ScanCopies => "recovers torn and damaged copies of its files",
+            Self::ScanCopies | Self::ScanAllCopies => {
+                "recovers torn and damaged copies of its files"
+            }
             Self::Restart => "restarts and gets the call `send`",
             Self::Fork => "restarts from its backup or an empty disk, and gets the call `send`",
             Self::LoseDisk => "loses its disk",

@@ -45,6 +45,9 @@ pub(super) struct Call {
 }
 
 impl Element {
+    /// The element of a model's first calls.
+    pub(super) const FIRST: Self = Self { mailbox: 0, tag: 1 };
+
     pub(super) fn all_of(mailbox: usize) -> impl Iterator<Item = Self> {
         (0..TAGS.len()).map(move |tag| Self { mailbox, tag })
     }
@@ -80,7 +83,7 @@ impl Operation {
         }
     }
 
-    /// Returns the call for the walk's message `number`, at a replica whose mailbox has the elements `present`.
+    /// Returns the call for the ledger's message `number`, at a replica whose mailbox has the elements `present`.
     pub(super) fn call(
         self,
         element: Element,

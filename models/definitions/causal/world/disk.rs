@@ -1,6 +1,5 @@
 //! A simulated directory that loses unsynced writes, and knows the meaning of each file.
 
-use std::hash::{Hash, Hasher};
 use std::io::{self, ErrorKind};
 use std::mem;
 use std::sync::Arc;
@@ -24,6 +23,8 @@ pub(super) enum Fault {
     AfterAppend,
     /// An operation fails after this number of others.
     After(u8),
+    /// The environment refuses the next write, as it does if the trace cannot be recorded.
+    Refusal,
 }
 
 /// A fault that strikes a whole file while the machine is off.
@@ -37,14 +38,14 @@ pub(super) enum Loss {
 }
 
 /// The state of a process when it wrote a checkpoint.
-#[derive(PartialEq, Eq)]
+#[derive(PartialEq, Eq, Hash)]
 pub(super) struct Saved {
     pub(super) expected: Expected,
     pub(super) floor: Option<Clock>,
     pub(super) generation: u64,
 }
 
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct File {
     pub(super) bytes: Bytes,
     durable: Bytes,
@@ -57,7 +58,7 @@ pub(super) struct File {
     pub(super) journal: Option<Arc<Journal>>,
 }
 
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Disk {
     files: Vec<(Name, File)>,
     /// The durable target of each name that has changed since the names were synced.
@@ -80,29 +81,6 @@ pub(super) struct Disk {
     pub(super) confirmed: Messages,
     /// Whether a file was damaged since the last complete start.
     pub(super) is_damaged: bool,
-}
-
-// Hashing the contents would take most of a step's time.
-impl Hash for Disk {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (
-            self.fault,
-            self.confirmed,
-            self.is_damaged,
-            self.displaced.len(),
-        )
-            .hash(hasher);
-        for (name, file) in &self.files {
-            (
-                name,
-                file.bytes.len(),
-                file.durable.len(),
-                file.saved.is_some(),
-            )
-                .hash(hasher);
-            (file.journal.as_ref().map(|journal| &journal.damages)).hash(hasher);
-        }
-    }
 }
 
 impl Disk {

@@ -99,6 +99,14 @@ impl Expected {
     /// Checks the delivered and the waiting messages, and all state that derives from them.
     pub(super) fn check_messages(&self, ledger: &Ledger, store: &Store) -> Result<(), Violation> {
         let delivered = ledger.filter(Messages::MAX, |message| store.contains(message.id));
+        let causes = ledger.union(delivered, |message| message.past);
+        require!(
+            CAUSAL_DELIVERY,
+            is_subset(causes, delivered),
+            "a replica has delivered {}, but not their causes {}",
+            ledger.text(delivered),
+            ledger.text(causes & !delivered)
+        );
         let waiting = Vec::from_iter(store.waiting());
         require!(
             CAUSAL_DELIVERY,

@@ -13,8 +13,8 @@ use super::disk::Disk;
 use super::expected::{Change, Expected};
 use super::ledger::{Ledger, ids_text};
 use super::process::{Driver, Outcome, Process};
-use super::properties::DETECTS_DAMAGE;
-use super::recovery::{check_power_loss, check_recovered, former_clock, recover};
+use super::properties::{BOUNDED_FILES, DETECTS_DAMAGE};
+use super::recovery::{CLUSTER, check_power_loss, check_recovered, former_clock, recover};
 use crate::readable::parts;
 use crate::shared::Shared;
 use crate::violation::braced;
@@ -24,8 +24,6 @@ use crate::world::{Violation, Witnessed, require};
 pub(super) struct Host {
     pub(super) settings: Arc<Settings>,
     pub(super) parameters: Parameters,
-    /// The window with which the host begins a connection.
-    pub(super) min_window: usize,
     pub(super) process: Option<Shared<Process>>,
     /// The disk while no process has it.
     pub(super) idle_disk: Shared<Disk>,
@@ -94,6 +92,35 @@ impl Host {
                 process.driver.position().generation > generation,
             );
         }
+        self.check_journal_length()
+    }
+
+    fn check_journal_length(&mut self) -> Result<(), Violation> {
+        let checkpoint = self.disk().file(CHECKPOINT).map_or(0, |it| it.bytes.len());
+        let limit = self.parameters.spare_bytes.max(checkpoint as u64);
+        let process = self.running();
+        let length = process.driver.position().bytes;
+        require!(
+            BOUNDED_FILES,
+            process.has_failed || length <= limit,
+            "the journal has {length} bytes, but a checkpoint was due after {limit}"
+        );
+        Ok(())
+    }
+
+    /// Lets the process prepare for its shutdown, and checks that the next one could use the files as they are.
+    pub(super) fn close(&mut self, ledger: &Ledger) -> Result<(), Violation> {
+        let process = self.running();
+        process.maintain(ledger, &|driver, environment| driver.close(environment))?;
+        if !process.has_failed {
+            let mut disk = self.disk().copy();
+            let found = recover(ledger, &mut disk, &self.settings, self.parameters)?;
+            require!(
+                BOUNDED_FILES,
+                found.is_clean,
+                "the start after a shutdown must replace the files"
+            );
+        }
         Ok(())
     }
 
@@ -132,6 +159,7 @@ impl Host {
         let torn = found.torn.iter().map(|tail| tail.bytes.clone());
         let damaged = disk.file(CHECKPOINT).filter(|_| !found.damages.is_empty());
         let evidence = Vec::from_iter(torn.chain(damaged.map(|file| file.bytes.clone())));
+        found.header.cluster = Some(CLUSTER.to_owned());
         if ends_repair {
             found.end_repair();
         }
@@ -141,6 +169,7 @@ impl Host {
             expected,
             log,
             heard: 0,
+            spare_snapshots: 1,
             backlog: self.parameters.backlog,
             has_failed: false,
         };

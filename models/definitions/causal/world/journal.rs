@@ -12,6 +12,9 @@ use crate::world::{Violation, require};
 
 const SECTOR: usize = 512;
 
+/// The number of ways in which [`Journal::check_copies`] can place and sync two entries.
+pub(super) const LAYOUTS: usize = 24;
+
 /// The effect of a power failure on an unsynced entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -303,11 +306,18 @@ impl Journal {
         Ok(changes)
     }
 
+    /// Returns one of the [`LAYOUTS`], which varies between journals.
+    pub(super) fn any_layout(&self) -> usize {
+        (self.end() + self.len()) % LAYOUTS
+    }
+
     /// Checks the scan of each fault in copies of the last two entries, which begin or end near a sector boundary.
     /// Single faults would reach these positions too rarely.
-    pub(super) fn check_copies(&self) -> Result<(), Violation> {
+    pub(super) fn check_copies(&self, layout: usize) -> Result<(), Violation> {
         let tail = &self.entries[self.len() - 2..];
-        let distance = [0, 1, 5, 8, 20, 40][self.end() % 6];
+        let distance = [0, 1, 5, 8, 20, 40][layout / 4];
+        let entries_before_boundary = layout % 2;
+        let has_sync_between = layout & 2 != 0;
         for format in [Format::Plain, Format::Sealed(!1)] {
             let mut copy = Self::empty(format);
             let header = copy.header_len();
@@ -315,12 +325,14 @@ impl Journal {
                 copy.append(b"label", None);
                 copy.sync();
             }
-            let used =
-                copy.end() + header + distance + self.len() % 2 * (header + tail[0].body.len());
+            let used = copy.end()
+                + header
+                + distance
+                + entries_before_boundary * (header + tail[0].body.len());
             copy.append(&vec![1; SECTOR - used % SECTOR], Some(Change::default()));
             copy.sync();
             for entry in tail {
-                if entry.synced == entry.bytes.start {
+                if has_sync_between {
                     copy.sync();
                 }
                 copy.append(&self.written[entry.body.clone()], entry.change);

@@ -1,6 +1,5 @@
-//! The happens-before oracle: every message of a walk, with its whole causal past as a plain set.
+//! The happens-before oracle: every submitted message, with its whole causal past as a plain set.
 
-use std::hash::{Hash, Hasher};
 use std::iter;
 use std::sync::Arc;
 
@@ -11,7 +10,7 @@ use concord_systems::causal::replica::MessageId;
 
 use super::calls::{Call, Element, MAILBOXES, TAGS};
 use super::properties::CODEC_ROUND_TRIP;
-use crate::causal::node::id_text;
+use crate::causal::text::id_text;
 use crate::violation::braced;
 use crate::world::Violation;
 
@@ -45,7 +44,7 @@ pub(super) struct Message {
     pub(super) is_opaque: bool,
 }
 
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Incarnation {
     origin: (Node, u64),
     pub(super) messages: Messages,
@@ -53,20 +52,13 @@ pub(super) struct Incarnation {
     pub(super) parents: Messages,
 }
 
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Ledger {
     pub(super) messages: Vec<Arc<Message>>,
     pub(super) incarnations: Vec<Incarnation>,
     pub(super) by_member: [Messages; MAX_MEMBERS],
     /// The adds of each element.
     adds: [[Messages; TAGS.len()]; MAILBOXES.len()],
-}
-
-// A ledger only grows, so its last message distinguishes the states of a walk.
-impl Hash for Ledger {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.messages.last().hash(hasher);
-    }
 }
 
 impl Ledger {

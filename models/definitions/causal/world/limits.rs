@@ -1,12 +1,14 @@
-//! Inputs that no correct peer produces within a walk: malformed updates, and the last sequence number.
+//! Inputs that no correct peer produces within a model: malformed updates, and the last sequence number.
 
 use std::sync::Arc;
 
 use concord_systems::causal::framed::Msg;
+use concord_systems::causal::replica::transfer::{self, MAX_WINDOW};
 use concord_systems::causal::replica::{Replica, Store, Update};
 use concord_systems::causal::{FramedRequest, Settings, SubmitError};
 
-use super::process::rejected;
+use super::network::Packet;
+use super::process::{Driver, rejected};
 use super::properties::{NO_POISON, STAMP_UNIQUE};
 use crate::protobuf::{delimited, varint};
 use crate::world::{Violation, require};
@@ -109,6 +111,33 @@ pub(super) fn check_malformed(replica: &Replica, valid: &[u8]) -> Result<(), Vio
             "an update with {case} is accepted or takes effect"
         );
     }
+    Ok(())
+}
+
+/// Checks that a packet is refused without its window, and that a flipped bit in its piece yields no message.
+pub(super) fn check_packet(receiver: &Driver, valid: &Packet) -> Result<(), Violation> {
+    require!(
+        NO_POISON,
+        transfer::Packet::from_bytes(&valid.sent.update().to_bytes()).is_err(),
+        "an update without a window is accepted"
+    );
+    if !valid.sent.has_piece() {
+        return Ok(());
+    }
+    // The piece is the last field.
+    let mut wire = valid.wire.to_vec();
+    *wire.last_mut().expect("the piece is not empty") ^= 2;
+    let packet = transfer::Packet::from_bytes(&wire.into()).map_err(rejected)?;
+    let mut replica = receiver.replica().clone();
+    let result = receiver
+        .transfers
+        .clone()
+        .receive(&mut replica, packet, MAX_WINDOW);
+    require!(
+        NO_POISON,
+        !matches!(result, Ok((Some(commit), _)) if commit.needs_sync),
+        "a part is applied although it differs from its digest"
+    );
     Ok(())
 }
 

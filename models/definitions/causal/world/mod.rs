@@ -1,8 +1,8 @@
-//! `causal/walks`: replicas take every kind of call under all faults of the network and their disks.
+//! The world of causal delivery: replicas take every kind of call under all faults of the network and their disks.
 //!
 //! Each `host` runs the nodes' own `Process`, with its transfers, on a simulated `disk`. `ledger` records happens-before,
 //! from which `expected` derives the state of each replica. `process` compares the two after every step, and `recovery`
-//! after every start.
+//! after every start. `walks` samples the world, and `search` offers its steps to the `presets`.
 
 mod action;
 mod calls;
@@ -13,41 +13,54 @@ mod journal;
 mod ledger;
 mod limits;
 mod network;
+mod presets;
 mod process;
 mod properties;
+mod raw;
 mod recovery;
+mod search;
 mod transition;
 mod view;
+mod walks;
 
 use concord_systems::causal::Node;
 use concord_systems::causal::process::Parameters;
-use concord_systems::causal::replica::transfer::MIN_WINDOW;
-use concord_systems::causal::replica::{BACKLOG, Defect};
 use serde_json::Value;
 
 use crate::checker::Mark;
 use crate::registry::Variant;
 use crate::shared::Shared;
-use crate::view::{Causal, Events, Observable, Reader};
-use crate::world::walks::{self, Sample, Walked};
-use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World};
+use crate::view::{Causal, Events, Reader};
+use crate::world::{Condition, Requirement, Setup, Violation, Witnessed, World};
 use action::{Action, CLONE, HostStep, LinkStep, host_name};
-use calls::{Element, MAILBOXES};
+use calls::Element;
 use host::Host;
 use ledger::{Ledger, MAX_MEMBERS, Messages, ids_text};
 use network::Link;
+pub use presets::{observed, presets};
 use process::Process;
-use properties::{EVENTUAL_DELIVERY, LOG_DRAINS, NO_LOSS, SENDS_MISSING};
+use properties::{CAUSAL_DELIVERY, EVENTUAL_DELIVERY, LOG_DRAINS, STAMP_UNIQUE};
+use search::Menu;
+pub use walks::model;
 
-/// A window that holds about one small message.
-const SMALL_WINDOW: usize = 128;
+const FIFO_DELIVERY: Variant = Variant::mutant(
+    "fifo_delivery",
+    &[CAUSAL_DELIVERY.name],
+    "A message waits only for the earlier messages of its sender, so it can overtake its cause.",
+);
 
-/// A length of the journal that a few updates exceed.
-const SMALL_JOURNAL: u64 = 2000;
+const REUSED_INCARNATION: Variant = Variant::mutant(
+    "reused_incarnation",
+    &[STAMP_UNIQUE.name],
+    "Every start uses the same incarnation, so a node with an outdated disk reuses the id of a message.",
+);
 
-/// Returns the sampled model of the current core.
-pub fn model() -> Sample<impl Observable<Reading = Causal>> {
-    walks::model::<Cluster>()
+/// A seeded bug of the code around the process.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Bug {
+    /// A message that arrives loses those of its causes at other members that it would wait for.
+    FifoDelivery,
+    ReusedIncarnation,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -63,6 +76,11 @@ struct Cluster {
     /// The number of operations on files that precede the next failure.
     aim: u8,
     max_messages: usize,
+    /// The window with which a connection begins.
+    min_window: usize,
+    /// The choices of a search. The walks ignore them.
+    menu: Menu,
+    bug: Option<Bug>,
 }
 
 impl World for Cluster {
@@ -157,117 +175,39 @@ impl World for Cluster {
     }
 }
 
-impl Walked for Cluster {
-    const NAME: &'static str = "causal/walks";
-    const WALKS: u64 = 380;
-    const DEPTH: usize = 250;
-    const SIZES: &'static [Size] = &[
-        Size {
-            name: "replicas",
-            default: 5,
-            range: 2..=MAX_MEMBERS as u64,
-        },
-        Size {
-            name: "messages",
-            default: 64,
-            range: 1..=Messages::BITS as u64,
-        },
-        Size {
-            name: "backlog_bytes",
-            default: 500,
-            range: 0..=BACKLOG as u64,
-        },
-    ];
-    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
-    const VARIANTS: &'static [Variant] = &[
-        Variant::mutant(
-            "no_relay",
-            &[SENDS_MISSING.name],
-            "A replica sends only its own messages, so those of a dead member never spread.",
-        ),
-        Variant::mutant(
-            "damage_as_torn_tail",
-            &[NO_LOSS.name],
-            "Recovery takes the first invalid entry for a torn tail, and drops all later entries.",
-        ),
-    ];
-
-    fn initial(setup: &Setup) -> Vec<Self> {
-        let replicas = setup.size("replicas");
-        let small = setup.size("backlog_bytes");
-        let mut all = Vec::new();
-        for members in 2..=replicas {
-            all.push(Self::new(setup, members, BACKLOG));
-            all.push(Self::new(setup, members, small));
-        }
-        all
-    }
-
-    fn actions(&self, actions: &mut Vec<Action>) {
-        let elements = (0..MAILBOXES.len()).flat_map(Element::all_of);
-        // One of mailbox and tag stays, so that a mailbox gets several tags.
-        let near = elements.filter(|other| {
-            (other.mailbox == self.element.mailbox) != (other.tag == self.element.tag)
-        });
-        actions.extend(near.map(Action::Select));
-        actions.extend((0..transition::AIMED_OPERATIONS).map(Action::Aim));
-        for (number, host) in self.each_host().filter(|(_, host)| !host.is_dead) {
-            self.host_actions(number, host, actions);
-        }
-        for link in &self.links {
-            self.link_actions(link, actions);
-        }
-    }
-
-    fn is_current(&self) -> bool {
-        true
-    }
-}
-
 impl Cluster {
     /// Returns a group whose hosts have not yet started.
-    fn new(setup: &Setup, members: usize, backlog: usize) -> Self {
+    fn new(setup: &Setup, members: usize, parameters: Parameters, min_window: usize) -> Self {
         let settings = super::replica_settings(members);
         let mut cluster = Self {
             hosts: Default::default(),
             links: Vec::new(),
             ledger: Shared::default(),
             starts: [0; MAX_MEMBERS],
-            element: Element { mailbox: 0, tag: 1 },
+            element: Element::FIRST,
             aim: 0,
-            max_messages: setup.size("messages"),
-        };
-        let mut parameters = Parameters {
-            backlog,
-            defect: setup.variant.map(|name| match name {
-                "no_relay" => Defect::NoRelay,
-                _ => Defect::DamageAsTornTail,
+            max_messages: Messages::BITS as usize,
+            min_window,
+            menu: Menu::default(),
+            bug: setup.variant.map(|name| {
+                if name == FIFO_DELIVERY.name {
+                    Bug::FifoDelivery
+                } else {
+                    Bug::ReusedIncarnation
+                }
             }),
-            ..Parameters::NODE
         };
-        if backlog < BACKLOG {
-            parameters.spare_bytes = SMALL_JOURNAL;
-        }
-        // Some groups have all the limits of nodes, and some transfer long backlogs through small windows.
-        let has_node_limits = backlog == BACKLOG && members.is_multiple_of(2);
-        let min_window = if has_node_limits {
-            MIN_WINDOW
-        } else {
-            SMALL_WINDOW
-        };
-        let replicas = settings.len();
         for (number, settings) in settings.into_iter().enumerate() {
             cluster.hosts[number] = Some(Shared::new(Host {
                 settings,
                 parameters,
-                min_window,
                 process: None,
                 idle_disk: Shared::default(),
                 backup: None,
                 is_dead: false,
             }));
         }
-        for number in 0..replicas {
+        for number in 0..members {
             cluster.add_links(number, number);
         }
         cluster

@@ -3,12 +3,13 @@
 use std::hash::{Hash, Hasher};
 
 use bytes::Bytes;
-use concord_systems::causal::replica::transfer::{self, Connection};
+use concord_systems::causal::replica::transfer::{self, Connection, MAX_WINDOW, Pace};
 use concord_systems::causal::{Node, framed};
 
 use super::expected::Change;
 use super::ledger::Ledger;
-use super::properties::CODEC_ROUND_TRIP;
+use super::properties::{BOUNDED_TRANSFERS, CODEC_ROUND_TRIP};
+use super::raw::piece_len;
 use crate::shared::Shared;
 use crate::world::{Violation, require};
 
@@ -32,7 +33,8 @@ pub(super) struct Packet {
 
 impl Hash for Packet {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.wire.hash(hasher);
+        // The encoding determines `sent` and `kind`.
+        (&self.wire, self.change).hash(hasher);
     }
 }
 
@@ -112,6 +114,42 @@ impl Link {
             Kind::Request => self.listener,
             Kind::Reply | Kind::IncompleteReply => self.dialer,
         }
+    }
+
+    /// Records that a packet has arrived, and checks the rules of the window (spec 6.12).
+    pub(super) fn record_arrival(
+        &mut self,
+        packet: &Packet,
+        pace: Pace,
+        min_window: usize,
+    ) -> Result<(), Violation> {
+        let (Some(connection), Some(request)) = (&mut self.connection, &self.request) else {
+            return Ok(());
+        };
+        let window = connection.window();
+        let piece = piece_len(&packet.wire);
+        require!(
+            BOUNDED_TRANSFERS,
+            piece <= window,
+            "a piece has {piece} bytes, but the window only {window}"
+        );
+        if packet.kind == Kind::Request {
+            return Ok(());
+        }
+        connection.record(&request.sent, &packet.sent, pace);
+        let carried = piece.max(piece_len(&request.wire));
+        let expected = match pace {
+            Pace::Slow => window / 2,
+            Pace::Fast if carried >= window / 2 => window + carried / 4,
+            Pace::Fast => window,
+        };
+        require!(
+            BOUNDED_TRANSFERS,
+            connection.window() == expected.clamp(min_window, MAX_WINDOW),
+            "a {pace:?} round trip with {carried} bytes changes the window from {window} to {}",
+            connection.window()
+        );
+        Ok(())
     }
 
     pub(super) fn disconnect(&mut self) {

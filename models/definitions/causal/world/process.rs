@@ -1,6 +1,5 @@
 //! A running process, whose every step is compared with the expected one.
 
-use std::hash::{Hash, Hasher};
 use std::{iter, mem};
 
 use concord_systems::causal::framed::{self, Msg};
@@ -11,13 +10,13 @@ use concord_systems::causal::replica::{Commit, MessageId, Replica, Store, Update
 use concord_systems::causal::{Clock, Node};
 
 use super::calls::{Call, Element, Operation};
-use super::disk::{Disk, POWER_LOSSES};
+use super::disk::{Disk, Fault, POWER_LOSSES};
 use super::expected::{Change, Expected, Missing, Trim};
 use super::ledger::{Ledger, Messages, is_subset, last};
 use super::network::{Kind, Packet};
 use super::properties::{
-    CAUSAL_DELIVERY, CODEC_ROUND_TRIP, DETECTS_DAMAGE, KEEPS_MISSING, MATCHES_OR_SET, NO_LOSS,
-    NO_POISON, SENDS_MISSING, STAMP_UNIQUE, TRACKS_PEERS,
+    BOUNDED_FILES, CAUSAL_DELIVERY, CODEC_ROUND_TRIP, DETECTS_DAMAGE, KEEPS_MISSING,
+    MATCHES_OR_SET, NO_LOSS, NO_POISON, SENDS_MISSING, STAMP_UNIQUE, TRACKS_PEERS,
 };
 use super::recovery::{check_floor_is_reached, check_power_loss};
 use crate::causal::text::name;
@@ -25,7 +24,7 @@ use crate::world::{Violation, Witnessed, require};
 
 pub(super) type Driver = process::Process<Disk>;
 
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Process {
     pub(super) driver: Driver,
     pub(super) expected: Expected,
@@ -35,30 +34,16 @@ pub(super) struct Process {
     pub(super) heard: u8,
     /// The maximum size of the log.
     pub(super) backlog: usize,
+    /// The number of further snapshots that the faults so far may cost.
+    pub(super) spare_snapshots: u8,
     /// Whether a write has failed, so that the process ends with this step.
     pub(super) has_failed: bool,
-}
-
-// The store is checked against the other fields, which are much faster to hash.
-impl Hash for Process {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (
-            self.replica().incarnation(),
-            &self.expected,
-            self.log,
-            self.heard,
-            self.driver.floor(),
-            &self.driver.transfers,
-            self.driver.directory(),
-        )
-            .hash(hasher);
-    }
 }
 
 /// The environment of one operation of a process.
 pub(super) struct Environment {
     journal_id: u64,
-    may_fail: bool,
+    fault: Option<Fault>,
     /// The commit of an append that may fail, which the process would then not return.
     commit: Option<Commit>,
 }
@@ -71,11 +56,21 @@ impl process::Environment for Environment {
     }
 
     fn before_append(&mut self, append: &Append<'_>) -> Result<(), Error> {
-        self.commit = self.may_fail.then(|| append.commit.clone());
-        Ok(())
+        self.commit = self.fault.map(|_| append.commit.clone());
+        self.permit_write()
     }
 
     fn before_checkpoint(&mut self, _: Position) -> Result<(), Error> {
+        self.permit_write()
+    }
+}
+
+impl Environment {
+    fn permit_write(&self) -> Result<(), Error> {
+        if self.fault == Some(Fault::Refusal) {
+            let directory = "trace".to_owned();
+            return Err(Error::Stopped { directory });
+        }
         Ok(())
     }
 }
@@ -107,14 +102,15 @@ impl Process {
         Environment {
             // Like a random id, this one has no run of zeros.
             journal_id: !((self.replica().incarnation() << 32) + self.driver.position().generation),
-            may_fail: self.driver.directory().fault.is_some(),
+            fault: self.driver.directory().fault,
             commit: None,
         }
     }
 
     /// Checks that an operation fails only by a fault of the disk, and that the process then refuses all steps.
     fn check_failure(&mut self, error: Option<&Error>) -> Result<(), Violation> {
-        let had_fault = mem::take(&mut self.disk().has_failed);
+        let disk = self.disk();
+        let had_fault = mem::take(&mut disk.has_failed) || disk.fault == Some(Fault::Refusal);
         let Some(error) = error else {
             return Ok(());
         };
@@ -196,8 +192,14 @@ impl Process {
         }
     }
 
-    /// Checks that the checkpoint on the disk has the replica's store.
+    /// Checks that the checkpoint on the disk has the replica's store, and has replaced all earlier journals.
     fn check_checkpoint(&self, ledger: &Ledger) -> Result<(), Violation> {
+        let journals = self.driver.directory().journals().count();
+        require!(
+            BOUNDED_FILES,
+            journals == 1,
+            "a checkpoint leaves {journals} journals"
+        );
         let settings = self.replica().settings();
         let file = self.driver.directory().file(CHECKPOINT);
         let bytes = file.map(|file| file.bytes.clone()).unwrap_or_default();
@@ -380,6 +382,19 @@ impl Process {
                 "the send log lists {listed:?}, expected {seqs:?}"
             );
         }
+        let sender = change
+            .report
+            .map(|(peer, _)| ledger.by_member[peer.index()]);
+        witnessed.record("message_relayed", sender.is_some_and(|own| new & !own != 0));
+        witnessed.record(
+            "concurrent_delivered",
+            ledger.filter(new, |message| !is_subset(before.delivered, message.past)) != 0,
+        );
+        witnessed.record("log_drained", available != 0 && self.log == 0);
+        witnessed.record(
+            "long_queue_released",
+            before.waiting.count_ones() > 32 && after.waiting == 0,
+        );
         witnessed.record("waiting_delivered", before.waiting & new != 0);
         witnessed.record("waiting_in_snapshot", before.waiting & adopted != 0);
         witnessed.record(

@@ -1,10 +1,10 @@
-//! The properties of `causal/walks`.
+//! The properties of the world.
 
 use crate::comparisons::comparison;
 use crate::world::Requirement;
 
 pub(super) const CAUSAL_DELIVERY: Requirement = Requirement {
-    name: "causal_delivery",
+    name: "causal_exactly_once",
     ids: "causal_order exactly_once no_gap log_drains",
     statement: "A received message waits exactly until its causal past is delivered, and is then delivered once.",
 };
@@ -57,6 +57,20 @@ pub(super) const DETECTS_DAMAGE: Requirement = Requirement {
                 known to be lost."
     ),
 };
+pub(super) const BOUNDED_FILES: Requirement = Requirement {
+    name: "bounded_files",
+    ids: "",
+    statement: comparison!(
+        "A checkpoint replaces the journal once that outgrows it, and at a shutdown."
+    ),
+};
+pub(super) const BOUNDED_TRANSFERS: Requirement = Requirement {
+    name: "bounded_transfers",
+    ids: "",
+    statement: comparison!(
+        "A piece fits its window, which follows the round trips. Writes during a transfer cost no further snapshot."
+    ),
+};
 pub(super) const NO_POISON: Requirement = Requirement {
     name: "no_poison",
     ids: "no_poison",
@@ -70,7 +84,7 @@ pub(super) const CODEC_ROUND_TRIP: Requirement = Requirement {
 pub(super) const EXCHANGE_ENDS: Requirement = Requirement {
     name: "exchange_ends",
     ids: "progress",
-    statement: "An exchange that nothing disturbs ends after a bounded number of packets.",
+    statement: "An exchange ends after a bounded number of packets, even if each connection breaks after one piece.",
 };
 pub(super) const EVENTUAL_DELIVERY: Requirement = Requirement {
     name: "eventual_delivery",
@@ -93,12 +107,27 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     KEEPS_MISSING,
     SENDS_MISSING,
     DETECTS_DAMAGE,
+    BOUNDED_FILES,
+    BOUNDED_TRANSFERS,
     NO_POISON,
     CODEC_ROUND_TRIP,
     EXCHANGE_ENDS,
 ];
 
 pub(super) const WITNESSES: &[(&str, &str)] = &[
+    (
+        "log_drained",
+        "A replica dropped its last message, because every peer had it.",
+    ),
+    (
+        "message_relayed",
+        "A replica got a message from another member than its sender.",
+    ),
+    (
+        "concurrent_delivered",
+        "A replica delivered two messages of which neither follows the other.",
+    ),
+    ("update_rejected", "A replica rejected a malformed update."),
     (
         "waiting_delivered",
         "A message was delivered after it had waited for its cause.",
@@ -142,4 +171,15 @@ pub(super) const WITNESSES: &[(&str, &str)] = &[
         "Recovery applied an entry that follows a damaged one.",
     ),
     ("repaired", "A repair ended without an accepted loss."),
+];
+
+pub(super) const RARE_WITNESSES: &[(&str, &str)] = &[
+    (
+        "long_queue_released",
+        "More than 32 messages waited, which takes another data structure, and all were released.",
+    ),
+    (
+        "weak_link_crossed",
+        "A transfer ended although each connection broke after one piece.",
+    ),
 ];

@@ -1,18 +1,22 @@
 //! The oracle for the recovery of a disk (spec 6.9 and 6.11).
 
+use std::iter;
 use std::sync::Arc;
 
-use concord_systems::causal::process::Parameters;
 use concord_systems::causal::process::layout::{self, CHECKPOINT, CLOCK};
 use concord_systems::causal::process::recovery::{self, Recovered, Source};
+use concord_systems::causal::process::{Error, Parameters};
 use concord_systems::causal::replica::journal::Contents;
 use concord_systems::causal::{Clock, Settings};
 
 use super::disk::{Disk, Loss};
 use super::expected::Expected;
 use super::ledger::{Ledger, MAX_MEMBERS, Messages};
-use super::properties::{DETECTS_DAMAGE, NO_LOSS};
+use super::properties::{CODEC_ROUND_TRIP, DETECTS_DAMAGE, NO_LOSS};
 use crate::world::{Violation, Witnessed, require};
+
+/// The name that every start stores with the state.
+pub(super) const CLUSTER: &str = "mail";
 
 /// Recovers a disk, and checks that no crash has destroyed a confirmed message or passes for damage.
 pub(super) fn recover(
@@ -58,6 +62,7 @@ pub(super) fn check_lost_files(
     if disk.is_damaged || !journal.is_intact() {
         return Ok(());
     }
+    check_other_member(disk, settings)?;
     let own_journal = layout::journal(generation);
     for name in [CHECKPOINT, CLOCK, &own_journal] {
         for loss in [
@@ -81,12 +86,37 @@ pub(super) fn check_lost_files(
                 "{fault}, recovery drops {} without a repair",
                 ledger.text(lost)
             );
+            // The files of an interrupted checkpoint, or of the first one, can explain a wrong clock file.
+            let is_evident = generation > 1 && disk.journals().count() == 1;
+            require!(
+                DETECTS_DAMAGE,
+                !is_evident || !found.damages.is_empty(),
+                "{fault}, recovery reports no damage"
+            );
             if name != own_journal {
                 let mut read = found.journals.iter();
                 let read = read.find(|(other, _)| *other == generation);
                 journal.check_updates(read.map_or(&Contents::default(), |(_, it)| it))?;
             }
         }
+    }
+    Ok(())
+}
+
+/// Checks that another member refuses the disk, even if only the label of a journal names its owner.
+fn check_other_member(disk: &Disk, settings: &Settings) -> Result<(), Violation> {
+    let me = settings.group.peers(settings.me).next();
+    let other = Arc::new(Settings {
+        me: me.expect("a group has several members"),
+        ..settings.clone()
+    });
+    for mut copy in iter::once(disk.copy()).chain(disk.after_loss(CHECKPOINT, Loss::Emptied)) {
+        let result = recovery::recover(&mut copy, &other, Parameters::NODE);
+        require!(
+            NO_LOSS,
+            matches!(result, Err(Error::OtherNode { .. })),
+            "another member takes the disk for its own"
+        );
     }
     Ok(())
 }
@@ -141,6 +171,15 @@ pub(super) fn check_recovered(
     journals
         .retain(|(generation, ..)| checkpoint.is_none_or(|saved| saved.generation == *generation));
     journals.sort_unstable_by_key(|(generation, ..)| *generation);
+    let has_label = journals.iter().any(|(.., journal)| journal.has_label());
+    require!(
+        CODEC_ROUND_TRIP,
+        is_unused
+            || (checkpoint.is_none() && !has_label)
+            || found.header.cluster.as_deref() == Some(CLUSTER),
+        "the name of the cluster is read as {:?}",
+        found.header.cluster
+    );
     let unread = Contents::default();
     for &(generation, file, journal) in &journals {
         let read = found

@@ -1,24 +1,27 @@
 //! The enabled actions of a cluster, and their effects.
 
 use concord_systems::causal::process::layout::CHECKPOINT;
+use concord_systems::causal::replica::BACKLOG;
 use concord_systems::causal::replica::transfer::{Connection, MAX_WINDOW, Pace};
 
-use super::Cluster;
-use super::action::{Action, CLONE, HostStep, LinkStep};
+use super::action::{Action, CLONE, HostStep, LinkStep, host_name};
 use super::calls::Operation;
 use super::disk::{Fault, POWER_LOSSES};
 use super::host::Host;
-use super::journal::{Damage, Tear};
+use super::journal::{Damage, LAYOUTS, Tear};
+use super::ledger::Messages;
 use super::limits;
 use super::network::{Kind, Link, Packet};
 use super::process::Outcome;
-use super::properties::EXCHANGE_ENDS;
+use super::properties::{BOUNDED_TRANSFERS, EXCHANGE_ENDS};
+use super::raw::without_causes;
 use super::recovery::check_lost_files;
+use super::{Bug, Cluster};
 use crate::shared::Shared;
 use crate::world::{Violation, Witnessed, require};
 
 /// The number of operations on files that a checkpoint takes.
-const CHECKPOINT_OPERATIONS: u8 = 13;
+pub(super) const CHECKPOINT_OPERATIONS: u8 = 13;
 
 /// The number of operations that a failure can be aimed at. A start also keeps evidence before its checkpoint.
 pub(super) const AIMED_OPERATIONS: u8 = CHECKPOINT_OPERATIONS + 6;
@@ -27,10 +30,11 @@ pub(super) const AIMED_OPERATIONS: u8 = CHECKPOINT_OPERATIONS + 6;
 const MAX_PACKETS: usize = 1000;
 
 impl Cluster {
-    pub(super) fn host_actions(&self, number: usize, host: &Host, actions: &mut Vec<Action>) {
+    /// Passes on the steps that the walks can take at a host.
+    pub(super) fn host_steps(&self, host: &Host, enabled: &mut dyn FnMut(HostStep)) {
         let mut offer = |step, is_enabled: bool| {
             if is_enabled {
-                actions.push(Action::Host(number, step));
+                enabled(step);
             }
         };
         let disk = host.disk();
@@ -115,17 +119,24 @@ impl Cluster {
             ] {
                 offer(fault);
             }
-        } else if !link.is_current && self.connected(link).is_some() {
+        } else if self.is_due(link) {
             offer(LinkStep::Exchange);
             offer(LinkStep::Request);
         }
-        if link
-            .stray
-            .as_ref()
-            .is_some_and(|packet| self.process(link.receiver(packet)).is_some())
-        {
+        if self.has_stray(link) {
             offer(LinkStep::DeliverStray);
         }
+    }
+
+    /// Returns whether a heartbeat can begin an exchange that does not just repeat the last one.
+    pub(super) fn is_due(&self, link: &Link) -> bool {
+        link.in_flight.is_none() && !link.is_current && self.connected(link).is_some()
+    }
+
+    /// Returns whether a link has a stray packet whose receiver is running.
+    pub(super) fn has_stray(&self, link: &Link) -> bool {
+        let stray = link.stray.as_ref();
+        stray.is_some_and(|packet| self.process(link.receiver(packet)).is_some())
     }
 
     pub(super) fn host_step(
@@ -137,17 +148,30 @@ impl Cluster {
         let host = &mut **self.hosts[number].as_mut().expect("the host exists");
         match step {
             HostStep::Call(operation) => {
+                self.host_step(number, HostStep::CallOn(operation, self.element), witnessed)?;
+            }
+            HostStep::CallOn(operation, element) => {
                 let outcome = host
                     .running()
-                    .submit(&mut self.ledger, operation, self.element)?;
+                    .submit(&mut self.ledger, operation, element)?;
                 self.commit(number, &outcome, witnessed)?;
             }
             HostStep::Start => self.start(number, false, witnessed)?,
-            HostStep::Checkpoint | HostStep::InterruptCheckpoint => {
-                if step == HostStep::InterruptCheckpoint {
-                    let count = self.aim % CHECKPOINT_OPERATIONS;
-                    host.disk_mut().fault = Some(Fault::After(count));
-                }
+            HostStep::InterruptStartAfter(count) => {
+                host.disk_mut().fault = Some(Fault::After(count));
+                self.start(number, false, witnessed)?;
+                // A start that needs fewer operations has no fault.
+                self.host(number).disk_mut().fault = None;
+            }
+            HostStep::InterruptCheckpoint => {
+                let step = HostStep::InterruptCheckpointAfter(self.aim % CHECKPOINT_OPERATIONS);
+                self.host_step(number, step, witnessed)?;
+            }
+            HostStep::InterruptCheckpointAfter(count) => {
+                host.disk_mut().fault = Some(Fault::After(count));
+                self.host_step(number, HostStep::Checkpoint, witnessed)?;
+            }
+            HostStep::Checkpoint => {
                 host.running()
                     .maintain(&self.ledger, &|driver, environment| {
                         driver.checkpoint(environment)
@@ -155,16 +179,16 @@ impl Cluster {
                 self.crash_if_failed(number);
             }
             HostStep::Close | HostStep::AcceptLoss => {
-                host.running()
-                    .maintain(&self.ledger, &|driver, environment| {
-                        driver.close(environment)
-                    })?;
+                host.close(&self.ledger)?;
                 self.crash(number);
                 if step == HostStep::AcceptLoss {
                     self.start(number, true, witnessed)?;
                 }
             }
-            HostStep::Expire => host.running().driver.transfers.expire(),
+            HostStep::Expire => {
+                host.running().driver.transfers.expire();
+                self.allow_snapshot();
+            }
             HostStep::Crash => self.crash(number),
             HostStep::Restart | HostStep::Fork => {
                 self.crash(number);
@@ -181,6 +205,8 @@ impl Cluster {
             }
             HostStep::FailSync => host.disk_mut().fault = Some(Fault::AfterAppend),
             HostStep::FailOperation => host.disk_mut().fault = Some(Fault::After(self.aim)),
+            HostStep::FailAfter(count) => host.disk_mut().fault = Some(Fault::After(count)),
+            HostStep::FailEnvironment => host.disk_mut().fault = Some(Fault::Refusal),
             HostStep::LosePower(mask) => host.disk_mut().lose_power(mask),
             HostStep::Tear(age, tear) => host
                 .disk_mut()
@@ -191,9 +217,13 @@ impl Cluster {
                 host.disk_mut().record_damage();
             }
             HostStep::LoseCheckpoint => host.disk_mut().lose_checkpoint(),
-            HostStep::ScanCopies => {
+            HostStep::ScanCopies | HostStep::ScanAllCopies => {
                 let (_, journal) = host.disk().journal().expect("the action needs a journal");
-                journal.check_copies()?;
+                if step == HostStep::ScanAllCopies {
+                    (0..LAYOUTS).try_for_each(|layout| journal.check_copies(layout))?;
+                } else {
+                    journal.check_copies(journal.any_layout())?;
+                }
                 check_lost_files(&self.ledger, host.disk(), &host.settings)?;
             }
             HostStep::LoseDisk => host.idle_disk = Shared::default(),
@@ -224,7 +254,7 @@ impl Cluster {
         match step {
             LinkStep::Request => {
                 let host = self.hosts[link.dialer].as_mut().expect("the host exists");
-                let new = Connection::new(link.peer(), host.min_window);
+                let new = Connection::new(link.peer(), self.min_window);
                 let connection = self.links[index].connection.get_or_insert(new);
                 let request = host.running().request(&self.ledger, connection)?;
                 self.links[index].in_flight = Some(Shared::new(request));
@@ -244,6 +274,7 @@ impl Cluster {
                     packets += 1;
                 }
             }
+            LinkStep::WeakExchange => self.exchange_weakly(index, witnessed)?,
             LinkStep::DeliverRequest | LinkStep::DeliverReply | LinkStep::DeliverLateReply => {
                 let is_late = step == LinkStep::DeliverLateReply;
                 let pace = if is_late { Pace::Slow } else { Pace::Fast };
@@ -252,6 +283,14 @@ impl Cluster {
             LinkStep::DeliverStray => {
                 self.links[index].stray = None;
                 let packet = link.stray.as_ref().expect("an update has strayed");
+                if self
+                    .process(packet.sender().index())
+                    .map(|it| it.replica().incarnation())
+                    != packet.sent.update().incarnation()
+                {
+                    // The report of an earlier process replaces that of the running one.
+                    self.allow_snapshot();
+                }
                 self.deliver(&link, packet, witnessed)?;
                 if packet.kind != Kind::Request {
                     // The dialer's next request is lost with its connection.
@@ -261,15 +300,66 @@ impl Cluster {
             LinkStep::Malformed => {
                 let host = self.host(link.receiver(in_flight()));
                 limits::check_malformed(host.running().replica(), &in_flight().wire)?;
+                limits::check_packet(&host.running().driver, in_flight())?;
                 limits::check_overflow(&host.settings)?;
+                witnessed.record("update_rejected", true);
             }
             LinkStep::Duplicate => self.links[index].stray = link.in_flight,
+            LinkStep::Lose => {
+                self.links[index].in_flight = None;
+                self.disconnect(index);
+            }
             LinkStep::Disconnect | LinkStep::Cut | LinkStep::Heal => {
                 self.disconnect(index);
                 self.links[index].is_cut = step == LinkStep::Cut;
             }
         }
         Ok(())
+    }
+
+    /// Takes [`LinkStep::WeakExchange`], until both ends have the same messages.
+    fn exchange_weakly(
+        &mut self,
+        index: usize,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        let Link {
+            dialer, listener, ..
+        } = self.links[index];
+        for other in 0..self.links.len() {
+            if self.links[other].joins(dialer) && self.links[other].joins(listener) {
+                self.disconnect(other);
+            }
+        }
+        // Each message may travel twice, in a snapshot and behind it, and its last piece may be short.
+        let windows = self.ledger.bytes(Messages::MAX) / self.min_window;
+        let max_connections = 2 * (windows + self.ledger.messages.len() + 1);
+        let mut connections = 0;
+        while self.is_unfinished(&self.links[index]) {
+            require!(
+                EXCHANGE_ENDS,
+                connections < max_connections,
+                "the exchange goes on after {connections} connections"
+            );
+            self.link_step(index, LinkStep::Request, witnessed)?;
+            // The listener's first piece is in the first reply, and the dialer's in the second request.
+            for _ in 0..3 {
+                if self.links[index].in_flight.is_some() {
+                    self.advance(index, Pace::Fast, witnessed)?;
+                }
+            }
+            self.link_step(index, LinkStep::Lose, witnessed)?;
+            connections += 1;
+        }
+        witnessed.record("weak_link_crossed", connections > 1);
+        Ok(())
+    }
+
+    /// Returns whether the ends of a link are connected, and have delivered different messages.
+    pub(super) fn is_unfinished(&self, link: &Link) -> bool {
+        self.connected(link).is_some_and(|[dialer, listener]| {
+            dialer.expected.delivered != listener.expected.delivered
+        })
     }
 
     /// Replaces the packet in flight on a link by its answer. A slow round trip shrinks the window.
@@ -279,20 +369,14 @@ impl Cluster {
         pace: Pace,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        let min_window = self.min_window;
         let link = &mut self.links[index];
         let packet = link.in_flight.take().expect("a packet is in flight");
-        if let (Some(connection), Some(request)) = (&mut link.connection, &link.request)
-            && packet.kind != Kind::Request
-        {
-            connection.record(&request.sent, &packet.sent, pace);
-        }
+        link.record_arrival(&packet, pace, min_window)?;
         let link = link.clone();
         let answer = self.deliver(&link, &packet, witnessed)?.map(Shared::new);
         // Messages may have waited for a transfer on the other connection, so the next heartbeat can still matter.
-        let is_unfinished = answer.is_none()
-            && self.connected(&link).is_some_and(|[dialer, listener]| {
-                dialer.expected.delivered != listener.expected.delivered
-            });
+        let is_unfinished = answer.is_none() && self.is_unfinished(&link);
         let link = &mut self.links[index];
         link.is_current &= !is_unfinished;
         if packet.kind != Kind::Request {
@@ -308,11 +392,12 @@ impl Cluster {
         ends_repair: bool,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        self.allow_snapshot();
         let host = self.hosts[number].as_mut().expect("the host exists");
         let starts = &mut self.starts[host.settings.me.index()];
         // Like random incarnations, these are distinct but not ascending.
         let incarnation = (*starts ^ 0b101) + 1;
-        *starts += 1;
+        *starts += u64::from(self.bug != Some(Bug::ReusedIncarnation));
         host.start(&self.ledger, incarnation, ends_repair, witnessed)?;
         self.crash_if_failed(number);
         Ok(())
@@ -330,21 +415,78 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<Option<Packet>, Violation> {
         let receiver = link.receiver(packet);
+        let altered = (self.bug == Some(Bug::FifoDelivery))
+            .then(|| self.without_missing_causes(receiver, packet));
+        let packet = altered.as_ref().unwrap_or(packet);
         let host = self.hosts[receiver].as_mut().expect("the host exists");
         let window = match packet.kind {
             Kind::Request => MAX_WINDOW,
             _ => link
                 .connection
-                .map_or(host.min_window, |connection| connection.window()),
+                .map_or(self.min_window, |connection| connection.window()),
         };
         let (outcome, answer) = host
             .running()
             .receive(&self.ledger, packet, window, witnessed)?;
+        if outcome
+            .commit
+            .as_ref()
+            .is_some_and(|commit| commit.update.has_snapshot())
+        {
+            self.count_snapshot(receiver)?;
+        }
         self.commit(receiver, &outcome, witnessed)?;
         match self.process(receiver) {
             Some(process) => process.answer(&self.ledger, packet, answer),
             None => Ok(None),
         }
+    }
+
+    /// Implements [`Bug::FifoDelivery`].
+    fn without_missing_causes(&self, receiver: usize, packet: &Packet) -> Packet {
+        let process = self.process(receiver).expect("the receiver runs");
+        let mut after = process.expected;
+        after.apply(&self.ledger, &packet.change);
+        let clock = self.ledger.clock(after.delivered);
+        let group = &process.replica().settings().group;
+        Packet {
+            wire: without_causes(&packet.wire, group, &clock),
+            ..packet.clone()
+        }
+    }
+
+    /// Returns whether [`Self::count_snapshot`] applies. With a third node or a full log, any write can cost a snapshot.
+    fn counts_snapshots(&self) -> bool {
+        let mut hosts = self.each_host();
+        hosts.all(|(number, host)| number < 2 && host.parameters.backlog == BACKLOG)
+    }
+
+    /// Lets each running process need one more snapshot, because a transfer or a report may have been lost.
+    fn allow_snapshot(&mut self) {
+        if self.counts_snapshots() {
+            for host in self.hosts.iter_mut().flatten() {
+                if let Some(process) = &mut host.process {
+                    process.spare_snapshots = process.spare_snapshots.saturating_add(1);
+                }
+            }
+        }
+    }
+
+    /// Checks that a fault explains the snapshot that a host has just joined.
+    fn count_snapshot(&mut self, number: usize) -> Result<(), Violation> {
+        // A sender can overestimate the messages that a peer lacks if that peer writes, or if the history has forked.
+        if !self.counts_snapshots() || self.ledger.by_member[number] != 0 {
+            return Ok(());
+        }
+        let process = self.host(number).running();
+        require!(
+            BOUNDED_TRANSFERS,
+            process.spare_snapshots > 0 || !process.replica().store().is_linear(),
+            "{} needs a further snapshot, although no node has restarted",
+            host_name(number)
+        );
+        process.spare_snapshots = process.spare_snapshots.saturating_sub(1);
+        Ok(())
     }
 
     fn commit(

@@ -1,4 +1,4 @@
-//! The view of `causal/walks`. A clone is no node of the view, although its messages reach the others.
+//! The view of the world. A clone is no node of the view, although its messages reach the others.
 
 use super::Cluster;
 use super::action::{Action, CLONE, HostStep, LinkStep};
@@ -17,10 +17,10 @@ pub(super) fn read(cluster: &Cluster, nodes: &mut Reader<'_, Causal>) {
 
 pub(super) fn events(cluster: &Cluster, action: Action, events: &mut Events) {
     use HostStep::*;
-    use LinkStep::{Cut, Disconnect, Duplicate, Malformed};
+    use LinkStep::{Cut, Disconnect, Duplicate, Lose, Malformed, WeakExchange};
     let (host, step) = match action {
         Action::Host(host, step) => (host, step),
-        Action::Link(.., Malformed | Duplicate | Disconnect | Cut) => {
+        Action::Link(.., Malformed | Duplicate | Disconnect | Lose | Cut | WeakExchange) => {
             return events.elsewhere(Event::NetworkFault);
         }
         Action::Link(..) | Action::Select(_) | Action::Aim(_) => return,
@@ -29,19 +29,25 @@ pub(super) fn events(cluster: &Cluster, action: Action, events: &mut Events) {
         .as_ref()
         .is_some_and(|host| host.backup.is_some());
     let occurred: &[Event] = match step {
-        Call(_) => &[Event::Broadcast],
+        Call(_) | CallOn(..) => &[Event::Broadcast],
         Close | AcceptLoss => &[Event::Shutdown],
         Crash => &[Event::Crash],
         Restart => &[Event::Crash, Event::Broadcast],
         Fork if has_backup => &[Event::Restore, Event::Broadcast],
         Fork => &[Event::DiskLoss, Event::Broadcast],
-        InterruptCheckpoint | FailSync | FailOperation => return events.arm(Event::Crash),
+        InterruptCheckpoint
+        | InterruptCheckpointAfter(_)
+        | InterruptStartAfter(_)
+        | FailSync
+        | FailOperation
+        | FailAfter(_)
+        | FailEnvironment => return events.arm(Event::Crash),
         LosePower(_) | Tear(..) => &[Event::PowerFailure],
         Damage(..) | LoseCheckpoint => &[Event::Damage],
         LoseDisk => &[Event::DiskLoss],
         Restore => &[Event::Restore],
         Clone => &[Event::Copy],
-        Expire | Checkpoint | Start | ScanCopies | Backup | Die => &[],
+        Expire | Checkpoint | Start | ScanCopies | ScanAllCopies | Backup | Die => &[],
     };
     for event in occurred {
         if host == CLONE {

@@ -19,7 +19,7 @@ const MAGIC: &[u8] = b"concord causal checkpoint ";
 const VERSION: u8 = 3;
 
 /// The fields of a replica's checkpoint other than its store. The journal's label is a second copy.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Header {
     /// The generation of the journal that follows the checkpoint.
     pub generation: u64,

@@ -1,5 +1,5 @@
 //! The driver of a node: the order in which a replica's steps are journaled, synced, checkpointed and recovered
-//! (spec 6.9 and 6.11). Nodes run it on real files, and `causal/walks` runs it on a simulated directory.
+//! (spec 6.9 and 6.11). Nodes run it on real files, and the models run it on a simulated directory.
 //!
 //! | file | content |
 //! |---|---|
@@ -34,17 +34,16 @@ use writer::Writer;
 
 use crate::replica::journal::{self, Format};
 use crate::replica::transfer::{Connection, Packet, Transfers};
-use crate::replica::{BACKLOG, Commit, Defect, Replica, UpdateError};
+use crate::replica::{BACKLOG, Commit, Replica, UpdateError};
 use crate::{Clock, FramedRequest, Node, SubmitError, Submitted};
 
-/// The limits that a model lowers, and its seeded bug.
+/// The limits that a model lowers.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Parameters {
     /// The maximum size of the messages that are kept for peers.
     pub backlog: usize,
     /// The length of the journal up to which no checkpoint is due.
     pub spare_bytes: u64,
-    pub defect: Option<Defect>,
 }
 
 impl Parameters {
@@ -52,7 +51,6 @@ impl Parameters {
     pub const NODE: Self = Self {
         backlog: BACKLOG,
         spare_bytes: layout::SPARE_BYTES,
-        defect: None,
     };
 }
 
@@ -120,7 +118,7 @@ pub type Stepped<T, E> = Result<(Option<Commit>, T), E>;
 ///     process.close(environment)
 /// }
 /// ```
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Process<D> {
     replica: Replica,
     /// The unfinished transfers, none of which is durable.
@@ -151,9 +149,8 @@ impl<D: Directory> Process<D> {
             .journals
             .last()
             .map_or(0, |(_, contents)| contents.end as u64);
-        let replica = Replica::new(found.settings, found.store, incarnation);
         Self {
-            replica: replica.with_defect(found.parameters.defect),
+            replica: Replica::new(found.settings, found.store, incarnation),
             transfers: Transfers::default(),
             writer: Writer::new(directory),
             header: found.header,

@@ -18,7 +18,7 @@ use crate::replica::journal::{self, Contents, Format};
 use crate::{Clock, Settings};
 
 /// The origin of a recovered store.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Source {
     /// No node has used the directory.
     Unused,
@@ -298,8 +298,7 @@ impl<'a, D: Directory> Recovery<'a, D> {
             }
         }
         let format = format.unwrap_or_else(|| Format::detect(&bytes));
-        let defect = self.found.parameters.defect;
-        let contents = format.replay(&bytes, &mut self.found.store, settings, defect);
+        let contents = format.replay(&bytes, &mut self.found.store, settings);
         self.found.records += contents.bodies.len() as u64;
         for gap in &contents.gaps {
             let before = gap.preceding;

@@ -34,7 +34,7 @@ pub(super) fn parse_clock(group: &Group, file: &[u8]) -> Clock {
 }
 
 /// A writer of a directory's files. A failed operation counts as a crash, so all later operations are refused.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Writer<D> {
     pub(super) directory: D,
     has_failed: bool,

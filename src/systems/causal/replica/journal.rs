@@ -17,13 +17,13 @@
 //! A journal ends with the byte [`END`], which each append overwrites. Without it, a journal that was cut between two
 //! entries would equal an earlier state of itself.
 //!
-//! Models: `causal/damage`, `causal/walks`.
+//! Models: `causal/damage`, `causal/repairs`, `causal/walks`.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::{Defect, Store, Update, faulty};
+use super::{Store, Update};
 use crate::{Clock, Settings};
 
 const HEADER: usize = 32;
@@ -242,37 +242,21 @@ impl Format {
 
     /// Applies all valid entries of a journal to `store`. This is safe after a gap, because a message waits until its
     /// dependencies are delivered. An entry that is no update of this group counts as a damaged gap.
-    pub fn replay(
-        self,
-        journal: &Bytes,
-        store: &mut Store,
-        settings: &Settings,
-        defect: Option<Defect>,
-    ) -> Contents {
-        if defect == Some(Defect::DamageAsTornTail) {
-            return faulty::replay(self, journal, store, settings);
-        }
-        self.apply_entries(self.scan(journal), journal, store, settings)
-    }
-
-    /// Applies the entries that a scan found, and turns those that `store` rejects into gaps.
-    pub(super) fn apply_entries(
-        self,
-        mut contents: Contents,
-        journal: &Bytes,
-        store: &mut Store,
-        settings: &Settings,
-    ) -> Contents {
+    pub fn replay(self, journal: &Bytes, store: &mut Store, settings: &Settings) -> Contents {
+        let mut contents = self.scan(journal);
         let mut preceding = 0;
         contents.bodies.retain(|body| {
             let update = Update::from_bytes(&journal.slice(body.clone()));
             let is_applied = update.is_ok_and(|update| store.apply(settings, &update).is_ok());
-            contents.gaps.extend((!is_applied).then(|| Gap {
-                bytes: body.start - self.header_len()..body.end,
-                is_torn: false,
-                preceding,
-            }));
-            preceding += usize::from(is_applied);
+            if is_applied {
+                preceding += 1;
+            } else {
+                contents.gaps.push(Gap {
+                    bytes: body.start - self.header_len()..body.end,
+                    is_torn: false,
+                    preceding,
+                });
+            }
             is_applied
         });
         contents.gaps.sort_by_key(|gap| gap.bytes.start);

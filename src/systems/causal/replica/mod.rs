@@ -6,15 +6,10 @@
 //!
 //! A message is identified by its member, incarnation and sequence number, so an outdated disk cannot reuse an
 //! identifier. Safety never depends on a replica's knowledge of its peers; that knowledge only selects what to send.
-//!
-//! Models: `causal/backups`, `causal/damage`, `causal/lost_disks`, `causal/network`, `causal/relay`, `causal/restarts`,
-//! `causal/writers`, `causal/conflicts`, `causal/transfers`, `causal/walks`.
 
 pub(super) mod buffer;
 mod canonical;
 mod cursor;
-mod defect;
-mod faulty;
 mod history;
 mod id_list;
 pub mod journal;
@@ -27,10 +22,8 @@ pub mod transfer;
 mod waiting;
 pub(super) mod wire;
 
-use std::fmt;
 use std::sync::Arc;
 
-pub use defect::Defect;
 pub use history::MessageId;
 use message::Message;
 pub use message::PlainMessage;
@@ -66,24 +59,11 @@ const MAX_SEQ: u64 = u32::MAX as u64;
 /// assert_eq!(b.store().sets(), a.store().sets());
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Replica {
     settings: Arc<Settings>,
     incarnation: u64,
     store: Store,
-    #[serde(skip)]
-    defect: Option<Defect>,
-}
-
-// Omits `defect`, because saved counterexamples identify a state by its JSON or its `Debug` text.
-impl fmt::Debug for Replica {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Replica")
-            .field("settings", &self.settings)
-            .field("incarnation", &self.incarnation)
-            .field("store", &self.store)
-            .finish()
-    }
 }
 
 /// One delivered message.
@@ -117,14 +97,7 @@ impl Replica {
             settings,
             incarnation,
             store,
-            defect: None,
         }
-    }
-
-    /// Enables a seeded bug, which a model must catch.
-    #[must_use]
-    pub fn with_defect(self, defect: Option<Defect>) -> Self {
-        Self { defect, ..self }
     }
 
     /// Returns the group and this replica's identity in it.
@@ -232,9 +205,6 @@ impl Replica {
 
     /// Returns an update with this replica's heads, and the messages of any member that `peer` lacks.
     fn answer(&self, peer: Node, kind: Kind) -> Update {
-        if self.defect == Some(Defect::NoRelay) {
-            return faulty::answer(self, peer, kind);
-        }
         let mut answer = self
             .store
             .update_for(&self.settings, self.incarnation, peer, kind);
@@ -250,11 +220,7 @@ impl Replica {
     /// # Errors
     /// If the update is malformed or from another group. Nothing changes.
     pub fn apply(&mut self, update: Update) -> Result<Option<Commit>, UpdateError> {
-        if self.defect == Some(Defect::FifoDelivery) {
-            return faulty::apply(self, update);
-        }
-        let (progress, messages) = self.store.begin_update(&self.settings, &update)?;
-        let (progress, result) = self.store.finish_update(&self.settings, progress, messages);
+        let (progress, result) = self.store.update(&self.settings, &update)?;
         Ok(Commit::of(update, progress, result))
     }
 }

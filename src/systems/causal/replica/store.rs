@@ -1,7 +1,7 @@
 //! The durable state of a replica.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::{fmt, mem};
+use std::mem;
 
 use bytes::Bytes;
 use concord_base::map::SortedMap;
@@ -20,7 +20,7 @@ use crate::orset::Set;
 use crate::{Clock, Name, Node, Settings};
 
 /// The durable state of a replica: a checkpoint with all later updates applied.
-#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Store {
     pub(crate) snapshot: Snapshot,
     /// The latest delivered messages of each incarnation, kept while some peer lacks them.
@@ -32,19 +32,6 @@ pub struct Store {
     /// The maximum of `log_bytes`, which is [`BACKLOG`] outside models.
     #[serde(skip)]
     pub(super) backlog: usize,
-}
-
-// Omits `backlog`, because saved counterexamples identify a state by its JSON or its `Debug` text.
-impl fmt::Debug for Store {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Store")
-            .field("snapshot", &self.snapshot)
-            .field("log", &self.log)
-            .field("log_bytes", &self.log_bytes)
-            .field("waiting", &self.waiting)
-            .field("peers", &self.peers)
-            .finish()
-    }
 }
 
 /// A peer's latest report of the messages that it has. A report from another incarnation always replaces it, because a
@@ -177,17 +164,16 @@ impl Store {
         settings: &Settings,
         update: &Update,
     ) -> Result<(Progress, Vec<Delivery>), UpdateError> {
-        let (progress, messages) = self.begin_update(settings, update)?;
-        let (progress, settled) = self.finish_update(settings, progress, messages);
+        let (progress, settled) = self.update(settings, update)?;
         Ok((progress, settled.delivered))
     }
 
-    /// Applies an update's report and snapshot. Returns its decoded messages, for [`Self::finish_update`].
-    pub(super) fn begin_update(
+    /// Like [`Self::apply`], but also returns the peers whose backlog has overflowed.
+    pub(super) fn update(
         &mut self,
         settings: &Settings,
         Update(update): &Update,
-    ) -> Result<(Progress, Vec<Message>), UpdateError> {
+    ) -> Result<(Progress, UpdateResult), UpdateError> {
         // Everything that can fail comes before the first change, so that a rejected update changes nothing.
         let sender = update.sender.as_ref();
         let sender = sender.map(|it| Peer::decode(settings, it)).transpose()?;
@@ -212,26 +198,16 @@ impl Store {
             self.log_bytes = self.log.values().flatten().map(Bytes::len).sum();
             progress = Progress::Data;
         }
-        Ok((progress, messages))
-    }
-
-    /// Queues an update's messages, and delivers every message whose dependencies are delivered.
-    pub(super) fn finish_update(
-        &mut self,
-        settings: &Settings,
-        mut progress: Progress,
-        messages: Vec<Message>,
-    ) -> (Progress, UpdateResult) {
         for message in messages {
             if self.enqueue(message) {
                 progress = Progress::Data;
             }
         }
-        match progress {
+        Ok(match progress {
             Progress::None => (progress, UpdateResult::default()),
             // A report alone delivers nothing, but it may allow the log to be trimmed.
             _ => (progress, self.settle(settings)),
-        }
+        })
     }
 
     /// Delivers a message that this replica submitted. Equivalent to [`Self::apply`] with only that message.

@@ -4,12 +4,13 @@ use common::{seed, soak};
 use concord_checker::history::{
     Causal, Conformance, Eventual, History, Limits, Model, Operation, Outcome, Report,
 };
-use concord_systems::causal::replica::{Defect, Replica, Update};
+use concord_systems::causal::replica::{Replica, Update};
 use concord_systems::causal::{FramedRequest, Name, Node};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
+use super::super::fifo::Order;
 use super::{NAMES, exchange, start};
 
 /// Each user has a set, so users are the keys of the history.
@@ -36,9 +37,9 @@ fn read(history: &mut History, replica: &Replica, operation: Operation, user: &s
 }
 
 /// Returns the history of one client for each replica. Updates arrive in any order, or never.
-fn run(seed: u64, elements: Elements, defect: Option<Defect>) -> History {
+fn run(seed: u64, elements: Elements, order: Order) -> History {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut replicas = NAMES.map(|name| start(name, None, 1).with_defect(defect));
+    let mut replicas = NAMES.map(|name| start(name, None, 1));
     let mut in_flight = Vec::<(Node, Update)>::new();
     let mut history = History::new();
     for step in 0..STEPS {
@@ -74,7 +75,7 @@ fn run(seed: u64, elements: Elements, defect: Option<Defect>) -> History {
                     } else {
                         replica.store()
                     };
-                    *replica = start(name, Some(store), step + 2).with_defect(defect);
+                    *replica = start(name, Some(store), step + 2);
                     history.complete(call, Outcome::Info, ());
                 } else {
                     *replica = next;
@@ -95,6 +96,7 @@ fn run(seed: u64, elements: Elements, defect: Option<Defect>) -> History {
                 let (to, update) = in_flight.swap_remove(rng.random_range(0..in_flight.len()));
                 let receiver = &mut replicas[to.index()];
                 let from = update.peer(receiver.settings()).unwrap();
+                let update = order.applied_to(update, receiver);
                 let (_, answer) = receiver.receive(update).unwrap();
                 in_flight.extend(answer.map(|answer| (from, answer)));
             }
@@ -124,7 +126,7 @@ fn check_causal(history: &History) -> Report {
 
 #[track_caller]
 fn assert_conforms(seed: u64, elements: Elements) {
-    let report = check_causal(&run(seed, elements, None));
+    let report = check_causal(&run(seed, elements, Order::Causal));
     assert_eq!(
         report.verdict,
         Conformance::Conforms,
@@ -147,7 +149,7 @@ fn histories_are_causally_consistent() {
 fn history_without_causal_delivery_is_refused() {
     for elements in [Elements::Distinct, Elements::Repeated] {
         let found = (seed()..).take(500).find_map(|seed| {
-            let history = run(seed, elements, Some(Defect::FifoDelivery));
+            let history = run(seed, elements, Order::Fifo);
             let eventual = history.check_eventual(Model::Set, Eventual::new(), &Limits::default());
             if eventual.unwrap().verdict != Conformance::Conforms {
                 return None;

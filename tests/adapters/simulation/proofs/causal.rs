@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use common::soak;
 use concord_node::{Context, Node, Nodes};
-use concord_systems::causal::replica::{Defect, Replica, Store, Update};
+use concord_systems::causal::replica::{Replica, Store, Update};
 use concord_systems::causal::{self, FramedRequest, Group, Name, Settings};
 use data_encoding::BASE64;
 
@@ -17,6 +17,7 @@ use super::Topology::{self, Line, Mesh, Ring};
 use super::{Case, assert_proved, assert_refuted};
 use crate::NAMES;
 use crate::causal::{USER, mailboxes};
+use crate::fifo::Order;
 
 /// What the glue leaves out.
 const RESTRICTIONS: &[&str] = &[
@@ -52,9 +53,8 @@ fn send(to: usize, update: &Update, context: &mut Context<Member>) {
 
 impl Member {
     fn open(store: Store, incarnation: u64, context: &mut Context<Self>) -> Self {
-        let (_, defect): (Topology, Option<Defect>) = *context.config();
         context.set_timer((), None);
-        Member(Replica::new(settings(context), store, incarnation).with_defect(defect))
+        Member(Replica::new(settings(context), store, incarnation))
     }
 }
 
@@ -89,13 +89,15 @@ impl Node for Member {
 
     fn receive(&mut self, from: usize, text: String, context: &mut Context<Self>) {
         let update = Update::from_bytes(&BASE64.decode(text.as_bytes()).unwrap().into()).unwrap();
+        let (_, order): (Topology, Order) = *context.config();
+        let update = order.applied_to(update, &self.0);
         if let (_, Some(answer)) = self.0.receive(update).unwrap() {
             send(from, &answer, context);
         }
     }
 
     fn timer(&mut self, (): (), context: &mut Context<Self>) {
-        let (topology, _): (Topology, Option<Defect>) = *context.config();
+        let (topology, _): (Topology, Order) = *context.config();
         for peer in topology.neighbors(context.node(), context.nodes()) {
             send(peer, &self.0.offer(causal::Node(peer as u16)), context);
         }
@@ -113,10 +115,10 @@ fn has_all_causes(view: &Causes) -> bool {
     causes.all(|cause| view.contains_key(&cause))
 }
 
-fn members(case: Case, defect: Option<Defect>) -> Nodes<Member> {
+fn members(case: Case, order: Order) -> Nodes<Member> {
     let total = usize::from(case.write_count());
     Nodes::<Member>::cloned(case.scenario())
-        .config((case.topology, defect))
+        .config((case.topology, order))
         .invariant("causal_order", |views| {
             views.iter().flatten().all(has_all_causes)
         })
@@ -137,13 +139,13 @@ fn all_messages_are_delivered_in_causal_order() {
         Case::new(Line, &[1, 1, 1, 1, 0], 0),
     ];
     for case in soak(short, long) {
-        assert_proved(case, members(case, None), RESTRICTIONS);
+        assert_proved(case, members(case, Order::Causal), RESTRICTIONS);
     }
 }
 
 #[test]
 fn delivery_in_the_order_of_each_sender_is_not_proved() {
     let case = Case::new(Line, &[1, 1, 0], 0);
-    let nodes = || members(case, Some(Defect::FifoDelivery));
+    let nodes = || members(case, Order::Fifo);
     assert_refuted(nodes, "does not imply `causal_order`", "causal_order");
 }

@@ -29,7 +29,7 @@ fn message(id: MessageId, past: &[MessageId]) -> Message {
 }
 
 /// Returns the forms by which the checker identifies a state.
-fn forms(value: &(impl std::hash::Hash + fmt::Debug + Serialize)) -> (u64, String, String) {
+fn forms(value: &(impl std::hash::Hash + std::fmt::Debug + Serialize)) -> (u64, String, String) {
     let hash = foldhash::fast::FixedState::default().hash_one(value);
     (
         hash,
