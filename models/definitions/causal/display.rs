@@ -1,7 +1,7 @@
 //! Formats the states of the causal models for counterexamples.
 
 use bytes::Bytes;
-use concord_systems::causal::replay::text::{Action, Operation as Text, parse_op};
+use concord_systems::causal::replay::text::{Action, Operation as Text};
 use concord_systems::causal::replay::{
     Change, Disk, Log, Message, Operation, Record, Sets, Settings, Write,
 };
@@ -142,7 +142,7 @@ fn framed_operation(operation: &framed::Operation) -> String {
     format!("{word} {}{changes}", mailbox(user, name))
 }
 
-/// Formats a log record. A variant that stamps messages late logs their bare payloads.
+/// Formats a log record.
 pub(super) fn record(settings: &Settings, record: &Bytes) -> String {
     if let Some(decoded) = records::decoded(settings, record) {
         return message(&decoded);
@@ -150,14 +150,10 @@ pub(super) fn record(settings: &Settings, record: &Bytes) -> String {
     if let Some(foreign) = foreign(record) {
         return foreign;
     }
-    let parsed = parse_op(record).ok();
-    match parsed.and_then(|(word, rest)| Text::parse(word, rest.as_bytes())) {
-        Some(Ok(operation)) => format!("unstamped {}", text_operation(&operation)),
-        _ => format!(
-            "undecodable record of {}",
-            readable::counted(record.len(), "byte")
-        ),
-    }
+    format!(
+        "undecodable record of {}",
+        readable::counted(record.len(), "byte")
+    )
 }
 
 /// Formats a framed message with the node names that it contains, which may include non-members.

@@ -1,20 +1,14 @@
-//! Tests upstream's defects that only the text profile has, or in which it differs (spec 9). The variants of the model
-//! `causal/framed` show the others.
+//! Tests upstream's open defects in the text profile, and the details that the variants of `causal/framed` do not show
+//! (spec 9).
 
 use bytes::Bytes;
-use concord_systems::causal::replay::strategy::{
-    ClockSave, Confirmation, Malformed, Receivers, Removal, RenameContents, Representable,
-    Stamping, TornTail,
-};
+use concord_systems::causal::Clock;
+use concord_systems::causal::replay::strategy::{ClockSave, Malformed, Removal, TornTail};
 use concord_systems::causal::replay::{
-    Applied, CrashPoint, Halt, Input, LogName, Output, Profile, Request, Settings, Strategies,
-    TextRequest, Write,
+    Applied, CrashPoint, Halt, Input, LogName, Output, Profile, Settings, Strategies, Write,
 };
-use concord_systems::causal::{Clock, Name};
 
-use crate::driver::{
-    PROFILES, Replica, append, create, group, opaque, settings, text_send, transfer,
-};
+use crate::driver::{PROFILES, Replica, create, group, opaque, settings, transfer};
 
 const CORRECT: Strategies = Strategies::CORRECT;
 
@@ -48,70 +42,6 @@ fn wires(node: &mut Replica, peer: u16) -> Vec<Bytes> {
 }
 
 const APPLY: Input = Input::Apply { limit: None };
-
-/// Covers defect D3 of the specification.
-#[test]
-fn resend_after_a_crash_gets_a_new_sequence_number() {
-    let strategies = Strategies {
-        stamping: Stamping::AtSend,
-        ..CORRECT
-    };
-    let mut nodes = nodes(Profile::Text, strategies);
-    submit(&mut nodes[0], "M");
-    assert_eq!(nodes[0].disk.send_log.bytes(), "create|u|TQ==|TQ==;t\n");
-    let first = wires(&mut nodes[0], 1).swap_remove(0);
-    assert_eq!(first, "> ping <\r\na|a:1;b:0;c:0|create|u|TQ==|TQ==;t\r\n");
-    assert_eq!(wires(&mut nodes[0], 2)[0], first, "while it runs");
-    nodes[1].receive(&first).expect("it is well formed");
-    nodes[0].restart();
-    for peer in [1, 2] {
-        let again = wires(&mut nodes[0], peer).swap_remove(0);
-        assert_eq!(again, "> ping <\r\na|a:2;b:0;c:0|create|u|TQ==|TQ==;t\r\n");
-        let peer = usize::from(peer);
-        nodes[peer].receive(&again).expect("it is well formed");
-    }
-    assert_eq!(numbers(&nodes[1].apply()), [(0, 1), (0, 2)], "twice");
-    assert_eq!(nodes[2].apply().log, 1, "a gap");
-}
-
-#[test]
-fn late_stamped_entries_are_removed_once_confirmed() {
-    let strategies = Strategies {
-        stamping: Stamping::AtSend,
-        ..CORRECT
-    };
-    let mut nodes = nodes(Profile::Text, strategies);
-    submit(&mut nodes[0], "M");
-    transfer(&mut nodes, 0, 1);
-    assert_eq!(submit(&mut nodes[0], "N"), 2);
-    transfer(&mut nodes, 0, 2);
-    assert_eq!(nodes[0].disk.send_log.len(), 1);
-    transfer(&mut nodes, 0, 1);
-    assert_eq!(nodes[0].disk.send_log.len(), 0);
-    for peer in [1, 2] {
-        assert_eq!(numbers(&nodes[peer].apply()), [(0, 1), (0, 2)]);
-        assert_eq!(nodes[peer].clock(), nodes[0].clock());
-    }
-}
-
-/// Covers defect D4 of the specification.
-#[test]
-fn confirming_on_write_loses_messages() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            confirmation: Confirmation::OnWrite,
-            ..CORRECT
-        };
-        let mut nodes = nodes(profile, strategies);
-        submit(&mut nodes[0], "M");
-        for peer in [1, 2] {
-            assert_eq!(wires(&mut nodes[0], peer).len(), 1);
-        }
-        assert!(nodes[0].disk.send_log.is_empty(), "nobody has stored it");
-        nodes[0].restart();
-        assert!(wires(&mut nodes[0], 1).is_empty());
-    }
-}
 
 /// Covers defect D6 of the specification.
 #[test]
@@ -299,84 +229,10 @@ fn truncated_clock_file_regresses_or_fails_to_parse() {
     }
 }
 
-/// Covers defect D11 of the specification.
-#[test]
-fn receivers_sharing_a_socket_miss_messages() {
-    let strategies = Strategies {
-        receivers: Receivers::PerPeer,
-        ..CORRECT
-    };
-    let mut nodes = nodes(Profile::Text, strategies);
-    submit(&mut nodes[0], "M");
-    submit(&mut nodes[0], "N");
-    transfer(&mut nodes, 0, 2);
-    let run = nodes[2].apply();
-    assert_eq!((numbers(&run), run.log), (vec![(0, 1)], 1));
-    submit(&mut nodes[1], "O");
-    transfer(&mut nodes, 1, 2);
-    assert_eq!(numbers(&nodes[2].apply()), [(1, 1)], "by chance");
-    assert_eq!(nodes[2].state.received().count(), 1, "a2 waits for ever");
-}
-
-/// Covers defect D19 of the specification.
-#[test]
-fn valid_rename_halts_its_receiver() {
-    let strategies = Strategies {
-        rename: RenameContents::WrongList,
-        ..CORRECT
-    };
-    let mut nodes = nodes(Profile::Text, CORRECT);
-    nodes[1] = Replica::new(Settings {
-        strategies,
-        ..settings(Profile::Text, &["a", "b", "c"], 1)
-    });
-    submit(&mut nodes[0], "M");
-    let append = append(Profile::Text, "M", "t1", b"hi");
-    nodes[0].submit(append).expect("M is visible");
-    let rename = Request::Text(TextRequest::Rename {
-        user: Name::new("u"),
-        mailbox: Name::new("M"),
-        new_mailbox: Name::new("N"),
-        tag: Name::new("t2"),
-        mail_tags: vec![Name::new("t3")],
-    });
-    nodes[0].submit(rename).expect("M is visible, N is not");
-    transfer(&mut nodes, 0, 1);
-    assert_eq!(nodes[1].apply_up_to(0), None);
-    assert_eq!(nodes[1].clock(), [2, 0, 0]);
-}
-
-/// Covers defect D20 of the specification.
-#[test]
-fn a_payload_with_a_line_feed_becomes_two_entries() {
-    let strategies = Strategies {
-        representable: Representable::Unchecked,
-        ..CORRECT
-    };
-    let mut nodes = nodes(Profile::Text, strategies);
-    nodes[0]
-        .submit(text_send("one\ntwo"))
-        .expect("nothing is checked");
-    assert_eq!(nodes[0].disk.send_log.len(), 2);
-    let wires = wires(&mut nodes[0], 1);
-    assert_eq!(nodes[1].receive(&wires[0]).map(|it| it.stored), Ok(1));
-    assert_eq!(nodes[1].disk.receive_log.bytes(), "a|a:1;b:0;c:0|one\n");
-    assert!(
-        nodes[1].receive(&wires[1]).is_err(),
-        "the rest is no message"
-    );
-    nodes[0].restart();
-    assert_eq!(nodes[0].state.unconfirmed().count(), 2);
-}
-
 #[test]
 fn upstream_variant_works_without_faults() {
-    let upstream = [
-        (Profile::Text, Strategies::UPSTREAM_TEXT),
-        (Profile::Framed, Strategies::UPSTREAM_FRAMED),
-    ];
-    for (profile, strategies) in upstream {
-        let mut nodes = nodes(profile, strategies);
+    for profile in PROFILES {
+        let mut nodes = nodes(profile, Strategies::UPSTREAM);
         submit(&mut nodes[0], "M");
         for (from, to) in [(0, 1), (0, 2)] {
             let wires = wires(&mut nodes[from], to as u16);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use concord_systems::causal::orset::Pair;
-use concord_systems::causal::replay::strategy::{Representable, Strategies};
+use concord_systems::causal::replay::strategy::Strategies;
 use concord_systems::causal::replay::text::{self, Action, Triple};
 use concord_systems::causal::replay::{Message, Operation, Request, Sets, TextRequest};
 use concord_systems::causal::{Clock, FramedRequest, Name, Node, framed};
@@ -222,9 +222,7 @@ fn text_requests_map_to_the_expected_operations() {
     ];
     for (request, expected) in rows {
         let user = request.user().and_then(|user| sets.user(user));
-        let (payload, operation) = request
-            .payload(user, Representable::Checked)
-            .expect("its preconditions hold");
+        let (payload, operation) = request.payload(user).expect("its preconditions hold");
         let operation = operation.expect("it is well formed");
         assert_eq!(Operation::Text(operation.clone()), expected);
         assert_eq!(operation.format(), Ok(payload));
@@ -274,7 +272,7 @@ fn text_request_errors_follow_the_check_order() {
     ];
     for (request, code) in rows {
         let user = request.user().and_then(|user| sets.user(user));
-        let error = request.payload(user, Representable::Checked);
+        let error = request.payload(user);
         let error = error.expect_err("its preconditions do not hold");
         assert_eq!(error.code(), code, "{request:?}");
     }
@@ -289,7 +287,7 @@ fn copy_names_the_first_mailbox_and_value_that_is_missing() {
         (copy("M", "E", &["x", "w", "v"], &["1", "2", "3"]), "\"w\""),
     ];
     for (request, missing) in rows {
-        let error = request.payload(sets.user(&name("u")), Representable::Checked);
+        let error = request.payload(sets.user(&name("u")));
         let error = error.expect_err("something is missing").to_string();
         assert!(error.contains(missing), "{error}");
     }
@@ -297,7 +295,7 @@ fn copy_names_the_first_mailbox_and_value_that_is_missing() {
 
 #[test]
 fn unknown_user_can_only_create() {
-    let check = |request: TextRequest| request.payload(None, Representable::Checked);
+    let check = |request: TextRequest| request.payload(None);
     assert!(check(create("w", "M", "t")).is_ok());
     for request in [
         delete("w", "M"),
@@ -310,7 +308,7 @@ fn unknown_user_can_only_create() {
 
 #[test]
 fn send_accepts_any_payload_and_parses_valid_operations() {
-    let sent = |payload| send(payload).payload(None, Representable::Checked);
+    let sent = |payload| send(payload).payload(None);
     assert_eq!(sent(b"no bar"), Ok(("no bar".into(), None)));
     assert_eq!(sent(b""), Ok(("".into(), None)));
     assert_eq!(sent(b"fly|u|TQ=="), Ok(("fly|u|TQ==".into(), None)));
@@ -324,24 +322,10 @@ fn send_accepts_any_payload_and_parses_valid_operations() {
 }
 
 #[test]
-fn unchecked_requests_allow_unrepresentable_fields() {
-    for request in [create("u|", "O", "t;"), send(b"a\nb"), send(b"\xff")] {
-        assert!(request.payload(None, Representable::Checked).is_err());
-        assert!(request.payload(None, Representable::Unchecked).is_ok());
-    }
-    let refused = append("u", "O", "t").payload(None, Representable::Unchecked);
-    assert_eq!(
-        refused.map_err(|error| error.code()),
-        Err("mailbox_not_found")
-    );
-}
-
-#[test]
 fn unrepresentable_peer_tag_is_the_last_error_checked() {
     let add = Pair::new(&name("M"), &name("t\rt"));
     let sets = sets([on("M", Action::Create { add })]);
-    let deleted =
-        |mailbox| delete("u", mailbox).payload(sets.user(&name("u")), Representable::Checked);
+    let deleted = |mailbox| delete("u", mailbox).payload(sets.user(&name("u")));
     let code = |mailbox| deleted(mailbox).map_err(|error| error.code());
     assert_eq!(code("M"), Err("unrepresentable_field"));
     assert_eq!(code("N"), Err("element_not_found"));

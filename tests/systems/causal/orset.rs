@@ -6,9 +6,7 @@ use crate::oracle::{expected, observed};
 use crate::workload::{Cluster, Shape, history, reordered};
 use common::cases;
 use concord_systems::causal::orset::Pair;
-use concord_systems::causal::replay::strategy::{
-    Absent, CreateEffect, DeleteEffect, Identity, RenameContents, Strategies,
-};
+use concord_systems::causal::replay::strategy::{Absent, Identity, Strategies};
 use concord_systems::causal::replay::text::{self, Action, Triple};
 use concord_systems::causal::replay::{
     Change, Deliverability, Dot, Message, Operation, Profile, Record, Set, Sets,
@@ -396,38 +394,6 @@ fn record_applies_each_kind_of_change() {
     assert_eq!(record.clock.entries(), [1, 3]);
 }
 
-#[test]
-fn a_create_that_resets_mails_diverges() {
-    let ours = create(A, [1, 0], "a");
-    let mail = append(A, [2, 0], "x", "t");
-    let theirs = create(B, [0, 1], "b");
-    let faulty = Strategies {
-        create: CreateEffect::ResetsMails,
-        ..CORRECT
-    };
-    let orders = [[&ours, &mail, &theirs], [&theirs, &ours, &mail]];
-    let [at_a, at_b] = diverges(faulty, orders);
-    assert_eq!((mails(&at_a), mails(&at_b)), (vec![], vec!["x"]));
-}
-
-#[test]
-fn a_delete_that_drops_all_mails_diverges() {
-    let ours = create(A, [1, 0], "a");
-    let deleted = delete(A, [2, 0], "a");
-    let theirs = create(B, [0, 1], "b");
-    let mail = append(B, [0, 2], "x", "t");
-    let faulty = Strategies {
-        delete: DeleteEffect::DropsAll,
-        ..CORRECT
-    };
-    let orders = [
-        [&ours, &deleted, &theirs, &mail],
-        [&theirs, &mail, &ours, &deleted],
-    ];
-    let [at_a, at_b] = diverges(faulty, orders);
-    assert_eq!((mails(&at_a), mails(&at_b)), (vec!["x"], vec![]));
-}
-
 const BY_TAG: Strategies = Strategies {
     identity: Identity::Tag,
     ..CORRECT
@@ -483,22 +449,4 @@ fn removing_an_absent_element_halts_the_faulty_variant() {
     let mut sets = delivered(&faulty, [&first, &store_flags(A, [2, 0], "t", "t2")]);
     assert!(!sets.apply(&store_flags(B, [1, 1], "t", "t3"), &faulty));
     assert_eq!(tags(&sets), ["t2"]);
-}
-
-#[test]
-fn rename_halts_the_wrong_list_variant() {
-    let faulty = Strategies {
-        rename: RenameContents::WrongList,
-        ..CORRECT
-    };
-    let rename = Action::Rename {
-        remove: vec![pair("M", "s")],
-        add: pair("N", "s"),
-        mails: vec![triple("x", "s", "1")],
-    };
-    let renamed = text(A, [1, 0], rename);
-    let mut sets = Arc::<Sets>::default();
-    assert!(!sets.apply(&renamed, &faulty));
-    assert!(sets.apply(&append(A, [1, 0], "x", "t"), &faulty));
-    assert!(sets.apply(&renamed, &CORRECT));
 }

@@ -51,7 +51,7 @@ pub(super) fn all() -> Vec<Variant> {
             ],
             Present,
             "The upstream version with the framed protocol, with all its defects.",
-            |cluster| choose(cluster, |how| *how = Strategies::UPSTREAM_FRAMED),
+            |cluster| choose(cluster, |how| *how = Strategies::UPSTREAM),
         ),
         Variant::upstream(
             "keep_torn_tail",

@@ -1,13 +1,10 @@
 //! Local operations: their preconditions and the payloads that they submit (spec 7.3).
 
-mod faulty;
-
 use std::slice::from_ref;
 
 use bytes::Bytes;
 
 use crate::orset::Pair;
-use crate::replay::strategy::Representable;
 use crate::replay::text::{self, Action, Triple};
 use crate::replay::{Set, SubmitError, UserSets};
 use crate::request::{check_invisible, check_visible, pairs};
@@ -129,15 +126,11 @@ impl TextRequest {
     ///
     /// # Errors
     /// The first failed precondition (spec 7.3). Then `unrepresentable_field` for a tag received from a peer, which may
-    /// contain a CR. With `Representable::Unchecked` (D20), every field is accepted.
+    /// contain a CR.
     pub fn payload(
         &self,
         sets: Option<&UserSets>,
-        representable: Representable,
     ) -> Result<(Bytes, Option<text::Operation>), SubmitError> {
-        if representable == Representable::Unchecked {
-            return faulty::payload(self, sets);
-        }
         self.check_fields()?;
         let nothing = UserSets::default();
         match self.operation(sets.unwrap_or(&nothing))? {

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_base::map::SortedSet;
-use serde::ser::{Serialize, SerializeTuple as _, Serializer};
+use serde::{Serialize, Serializer};
 
 use super::delivery::{Pending, Scan};
 use super::log::{Log, LogName};
 use super::record::Record;
-use super::step::faulty::{self, Obstacles, Volatile};
+use super::step::faulty::{self, Obstacles};
 use crate::Clock;
 use crate::replay::{Entry, Profile, Settings, Write};
 
@@ -35,7 +35,7 @@ pub struct Disk {
 pub enum Halt {
     /// The node shut down gracefully.
     Stopped,
-    /// The node crashed on received or stored data. Only seeded bugs cause this (D6, D8, D10, D19, D29).
+    /// The node crashed on received or stored data. Only seeded bugs cause this (D6, D8, D10, D29).
     Died,
     /// The node loops forever on one entry of its receive log. Only the seeded bug D16 causes this.
     Spins,
@@ -53,7 +53,7 @@ pub struct Recovered {
     pub discarded: usize,
 }
 
-/// A running node of the reference core. Equality, hashing and serialization cover its view of the disk and its volatile state. All other
+/// A running node of the reference core. Equality, hashing and serialization cover its view of the disk and its halt. All other
 /// fields are derived from these and the settings.
 #[derive(Clone, Debug)]
 pub struct State {
@@ -64,8 +64,6 @@ pub struct State {
     /// The records of the send log, decoded.
     pub(crate) sent: VecDeque<Entry>,
     pub(crate) halt: Option<Halt>,
-    /// In-memory state that only seeded bugs use.
-    pub(super) volatile: Volatile,
     /// The records of the receive log at which a node with a seeded bug crashes or hangs.
     pub(super) obstacles: Obstacles,
 }
@@ -172,8 +170,7 @@ impl State {
 
     /// Returns the entries of the receive log in arrival order.
     pub fn received(&self) -> impl Iterator<Item = &Entry> {
-        let lanes = self.volatile.received();
-        self.pending.iter().map(|(_, entry)| entry).chain(lanes)
+        self.pending.iter().map(|(_, entry)| entry)
     }
 
     /// Returns the entries of the send log, oldest first.
@@ -184,7 +181,7 @@ impl State {
 
 impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
-        self.disk == other.disk && self.halt == other.halt && self.volatile == other.volatile
+        self.disk == other.disk && self.halt == other.halt
     }
 }
 
@@ -194,16 +191,11 @@ impl Hash for State {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.disk.hash(state);
         self.halt.hash(state);
-        self.volatile.hash(state);
     }
 }
 
 impl Serialize for State {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut parts = serializer.serialize_tuple(3)?;
-        parts.serialize_element(&self.disk)?;
-        parts.serialize_element(&self.halt)?;
-        parts.serialize_element(&self.volatile)?;
-        parts.end()
+        (&self.disk, self.halt).serialize(serializer)
     }
 }

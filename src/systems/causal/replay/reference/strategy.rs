@@ -1,4 +1,4 @@
-//! Switches between correct and defective behavior: one per known upstream defect (spec 9).
+//! Switches between correct and defective behavior: one for each defect that upstream still has (spec 9).
 
 use concord_base::{choices, strategies};
 
@@ -9,10 +9,6 @@ strategies! {
         pub duplicates: Duplicates,
         /// The order of the disk writes when a message is submitted (upstream defects D2, D31).
         pub submit_order: SubmitOrder,
-        /// When a message gets its vector clock (upstream defect D3).
-        pub stamping: Stamping,
-        /// When a message counts as stored by a peer (upstream defect D4).
-        pub confirmation: Confirmation,
         /// The order of the disk writes when a message is delivered (upstream defect D5).
         pub delivery_order: DeliveryOrder,
         /// How undecodable input is handled (upstream defect D6).
@@ -23,8 +19,6 @@ strategies! {
         pub removal: Removal,
         /// Whether the clock is saved atomically (upstream defect D10).
         pub clock_save: ClockSave,
-        /// Whether a node has one receiver, or one per peer (upstream defect D11).
-        pub receivers: Receivers,
         /// Whether one unresponsive peer blocks transfers to the others (upstream defect D12).
         pub sending: Sending,
         /// How the scan of the receive log handles an entry that is not yet deliverable (upstream defect D16).
@@ -33,14 +27,6 @@ strategies! {
         pub delivered_entries: DeliveredEntries,
         /// How clock overflow is handled (upstream defect D18).
         pub overflow: Overflow,
-        /// How the mail contents in a rename operation are parsed (upstream defect D19).
-        pub rename: RenameContents,
-        /// Whether fields are checked for separators before they are written (upstream defect D20).
-        pub representable: Representable,
-        /// The effect of creating a mailbox on the mails already in it (upstream defect D25).
-        pub create: CreateEffect,
-        /// Which mails are removed when a mailbox is deleted (upstream defect D26).
-        pub delete: DeleteEffect,
         /// How an OR-set add is identified (upstream defects D27, D28).
         pub identity: Identity,
         /// The effect of removing an OR-set element that is absent (upstream defect D29).
@@ -68,21 +54,6 @@ choices! {
         ClockFirst,
         /// A submit writes the clock and the OR-sets first, then the send log (upstream defect D31).
         StateFirst,
-    }
-    /// When a message gets its vector clock.
-    Stamping {
-        /// A message gets its vector clock when it is submitted.
-        AtSubmit,
-        /// A message gets its vector clock when it is sent, so the send log holds bare payloads (upstream defect D3).
-        /// Text profile only.
-        AtSend,
-    }
-    /// When a message counts as stored by a peer.
-    Confirmation {
-        /// A peer confirms a message after syncing it to disk.
-        AfterSync,
-        /// The sender treats a message as confirmed once it has written it to the network (upstream defect D4).
-        OnWrite,
     }
     /// The order of the disk writes when a message is delivered.
     DeliveryOrder {
@@ -123,14 +94,6 @@ choices! {
         /// (upstream defect D10).
         InPlace,
     }
-    /// How many receivers a node has.
-    Receivers {
-        /// The node has one receiver for all peers, which uses the node's clock.
-        One,
-        /// The node has one receiver per peer, each with its own clock. They share a socket and get transfers in turn,
-        /// regardless of the sender (upstream defect D11).
-        PerPeer,
-    }
     /// How a node schedules transfers to its peers.
     Sending {
         /// Messages are sent to each peer independently of the other peers.
@@ -159,34 +122,6 @@ choices! {
         Refused,
         /// A submit wraps the node's clock entry from its maximum to 0 (upstream defect D18).
         Wraps,
-    }
-    /// The source of a mail's contents when a rename is parsed.
-    RenameContents {
-        /// The rename parser reads each mail's contents from that mail's `value;tag;contents` triple.
-        SameTriple,
-        /// The rename parser reads mail contents from the wrong list, and always panics (upstream defect D19).
-        WrongList,
-    }
-    /// Whether formatters check names and payloads.
-    Representable {
-        /// A field that could not be parsed back, such as one with a separator, is rejected.
-        Checked,
-        /// Any field is written, even if it cannot be parsed back (upstream defect D20).
-        Unchecked,
-    }
-    /// The effect of creating a mailbox on the mails already in it.
-    CreateEffect {
-        /// Creating a mailbox keeps the mails already in it.
-        LeavesMails,
-        /// Creating a mailbox removes the mails already in it (upstream defect D25).
-        ResetsMails,
-    }
-    /// The effect of deleting a mailbox on its mails.
-    DeleteEffect {
-        /// Deleting a mailbox removes only the mails that the deleting node had observed.
-        DropsSeen,
-        /// Deleting a mailbox removes all its mails, even concurrently added ones (upstream defect D26).
-        DropsAll,
     }
     /// The identity of an OR-set add.
     Identity {
@@ -217,56 +152,23 @@ impl Strategies {
     pub const CORRECT: Self = Self {
         duplicates: Duplicates::AtOrBelow,
         submit_order: SubmitOrder::LogFirst,
-        stamping: Stamping::AtSubmit,
-        confirmation: Confirmation::AfterSync,
         delivery_order: DeliveryOrder::Together,
         malformed: Malformed::Refused,
         torn_tail: TornTail::Cut,
         removal: Removal::Atomic,
         clock_save: ClockSave::Atomic,
-        receivers: Receivers::One,
         sending: Sending::Independent,
         waiting_entry: WaitingEntry::Passed,
         delivered_entries: DeliveredEntries::Removed,
         overflow: Overflow::Refused,
-        rename: RenameContents::SameTriple,
-        representable: Representable::Checked,
-        create: CreateEffect::LeavesMails,
-        delete: DeleteEffect::DropsSeen,
         identity: Identity::Dot,
         absent: Absent::Ignored,
         membership: Membership::Checked,
     };
 
-    /// The behavior of the newest upstream version, which uses the framed profile.
-    pub const UPSTREAM: Self = Self::UPSTREAM_FRAMED;
-
-    /// The defects of upstream's text versions v0.1.0 to v0.4.1 (spec 9), except `Receivers::PerPeer` and
-    /// `Sending::InTurn`. These two prevent most deliveries and would mask the rest, so they have separate variants.
-    /// The submit order, including D2, results from stamping at send time and writing the effect first.
-    pub const UPSTREAM_TEXT: Self = Self {
-        duplicates: Duplicates::EqualOnly,
-        submit_order: SubmitOrder::StateFirst,
-        stamping: Stamping::AtSend,
-        confirmation: Confirmation::OnWrite,
-        delivery_order: DeliveryOrder::EffectFirst,
-        malformed: Malformed::Fatal,
-        torn_tail: TornTail::Kept,
-        removal: Removal::InPlace,
-        clock_save: ClockSave::InPlace,
-        overflow: Overflow::Wraps,
-        rename: RenameContents::WrongList,
-        representable: Representable::Unchecked,
-        create: CreateEffect::ResetsMails,
-        delete: DeleteEffect::DropsAll,
-        identity: Identity::Tag,
-        membership: Membership::Unchecked,
-        ..Self::CORRECT
-    };
-
     /// The defects of upstream's framed version `master` (spec 9), except `Sending::InTurn`, which has a separate
     /// variant.
-    pub const UPSTREAM_FRAMED: Self = Self {
+    pub const UPSTREAM: Self = Self {
         duplicates: Duplicates::EqualOnly,
         submit_order: SubmitOrder::ClockFirst,
         delivery_order: DeliveryOrder::EffectFirst,

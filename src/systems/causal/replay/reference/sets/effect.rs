@@ -41,10 +41,7 @@ impl Cause<'_> {
     fn text(&self, sets: &mut UserSets, operation: &text::Operation) {
         let mailbox = &operation.mailbox;
         match &operation.action {
-            Action::Create { add } => {
-                self.add(&mut sets.structure, add.clone(), None);
-                faulty::create(sets, mailbox, self.strategies.create);
-            }
+            Action::Create { add } => self.add(&mut sets.structure, add.clone(), None),
             Action::Delete { remove } => self.delete(sets, mailbox, remove),
             Action::Append { add } => change_mails(sets, mailbox, |mails| {
                 self.add_triple(mails, add);
@@ -80,7 +77,6 @@ impl Cause<'_> {
     /// Deletes a mailbox: removes the `listed` elements of its name, and the mails that the sender had observed.
     fn delete(&self, sets: &mut UserSets, mailbox: &Name, listed: &[Pair]) {
         self.remove_all(&mut sets.structure, listed);
-        faulty::delete(sets, mailbox, self.strategies.delete);
         change_mails(sets, mailbox, |mails| mails.remove_seen(self.stamp));
     }
 

@@ -1,8 +1,8 @@
-//! Seeded bugs: upstream's effects of operations on a user's sets (D19, D25 to D29).
+//! Seeded bugs: upstream's effects of operations on a user's sets (D27 to D29).
 
 use super::{Contents, Dot, Pair, Set, UserSets};
 use crate::replay::Operation;
-use crate::replay::strategy::{Absent, CreateEffect, DeleteEffect, RenameContents, Strategies};
+use crate::replay::strategy::{Absent, Strategies};
 use crate::replay::text::Action;
 use crate::{Name, Node, framed};
 
@@ -11,20 +11,6 @@ const NOBODY: Dot = Dot {
     node: Node(0),
     seq: 0,
 };
-
-/// Empties the mails of a mailbox that is created (D25).
-pub(super) fn create(sets: &mut UserSets, mailbox: &Name, how: CreateEffect) {
-    if how == CreateEffect::ResetsMails {
-        sets.mails.remove(mailbox);
-    }
-}
-
-/// Drops all mails of a deleted mailbox, even unobserved ones (D26).
-pub(super) fn delete(sets: &mut UserSets, mailbox: &Name, how: DeleteEffect) {
-    if how == DeleteEffect::DropsAll {
-        sets.mails.remove(mailbox);
-    }
-}
 
 /// Adds a pair, replacing all pairs with its tag (D27, D28).
 pub(super) fn add(set: &mut Set, pair: Pair, contents: Contents) {
@@ -37,15 +23,13 @@ pub(super) fn remove(set: &mut Set, tag: &Name) {
     set.pairs.retain(|pair, _| pair.tag != *tag);
 }
 
-/// Returns whether the operation crashes the node (D19, D29).
+/// Returns whether the operation crashes the node (D29).
 pub(super) fn is_fatal(
     sets: Option<&UserSets>,
     operation: &Operation,
     strategies: &Strategies,
 ) -> bool {
-    let parser_panics = strategies.rename == RenameContents::WrongList
-        && matches!(operation, Operation::Text(text) if matches!(text.action, Action::Rename { .. }));
-    parser_panics || strategies.absent == Absent::Fatal && removes_absent(sets, operation)
+    strategies.absent == Absent::Fatal && removes_absent(sets, operation)
 }
 
 /// Returns whether the operation removes an absent pair.

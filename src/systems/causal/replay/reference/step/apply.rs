@@ -57,7 +57,6 @@ impl State {
 
     pub(super) fn rewind(&mut self) {
         self.pending.rewind();
-        self.volatile.rewind();
         self.obstacles.rewind();
     }
 
@@ -85,7 +84,6 @@ impl State {
         }
         let (sender, seq) = (message.sender, message.seq());
         self.pending.delivered(sender, seq, &self.disk.record.clock);
-        self.volatile.delivered(sender, seq);
         run.applied.push(Delivery {
             sender,
             seq,

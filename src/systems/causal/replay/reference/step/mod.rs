@@ -15,7 +15,6 @@ use wire::{Admitted, Transfer};
 
 use super::log::LogName;
 use super::state::{Halt, State};
-use crate::replay::strategy::Receivers;
 use crate::replay::{
     AckError, Change, Entry, FlushError, Input, Output, ReceiveError, Received, Refusal, Stopped,
     SubmitError, Write,
@@ -81,7 +80,6 @@ impl State {
                 self.index(id, admitted);
             }
         }
-        self.volatile.turn_to_next();
     }
 
     /// Indexes a record of the receive log.
@@ -94,11 +92,7 @@ impl State {
         let Some(record) = self.disk.receive_log.get(id) else {
             return;
         };
-        let entry = Entry { record, message };
-        if self.settings.strategies.receivers == Receivers::PerPeer {
-            return faulty::push_to_receiver(self, id, entry);
-        }
-        self.pending.push(id, entry);
+        self.pending.push(id, Entry { record, message });
     }
 
     /// Stops the node gracefully (spec 6.7).

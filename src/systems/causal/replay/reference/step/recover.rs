@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::faulty::{self, Obstacles, Volatile};
+use super::faulty::{self, Obstacles};
 use super::wire::Admitted;
 use crate::replay::reference::log::LogName;
 use crate::replay::reference::state::{Disk, Recovered, State};
@@ -26,7 +26,6 @@ impl State {
         let received = settings.received(&disk)?;
         let pending = settings.no_entries();
         let mut state = Self {
-            volatile: Volatile::new(&settings, &disk.record.clock),
             settings,
             disk,
             pending,
@@ -71,9 +70,6 @@ impl State {
 
     /// Applies the messages in the send log that the state record lacks (spec 6.6, step 3).
     fn redo(&mut self, outputs: &mut Vec<Output>) {
-        if self.settings.stamps_late() {
-            return;
-        }
         let logged = self.sent.iter().map(|entry| Arc::clone(&entry.message));
         for message in logged.collect::<Vec<_>>() {
             if self.halt.is_none() && self.settings.is_above(message.seq(), self.own()) {

@@ -45,8 +45,7 @@ impl State {
         let sets = user.and_then(|user| self.disk.record.payload.user(user));
         match (self.settings.profile, request) {
             (Profile::Text, Request::Text(request)) => {
-                let representable = self.settings.strategies.representable;
-                let (payload, operation) = request.payload(sets, representable)?;
+                let (payload, operation) = request.payload(sets)?;
                 Ok(Payload::Text(payload, operation))
             }
             (Profile::Framed, Request::Framed(request)) => {
@@ -60,9 +59,8 @@ impl State {
 
     /// Builds the node's next message from a payload and the incremented clock (spec 2, rules 1 to 3).
     pub(super) fn draft(&self, payload: Payload) -> Result<Draft, SubmitError> {
-        let last = self.own().saturating_add(faulty::unstamped(self));
         let mut stamp = self.disk.record.clock.clone();
-        stamp.set(self.settings.me, self.settings.after(last)?);
+        stamp.set(self.settings.me, self.settings.after(self.own())?);
         self.settings.stamped(payload, stamp)
     }
 
@@ -75,7 +73,7 @@ impl State {
         };
         let message = Arc::clone(&draft.message);
         match self.settings.strategies.submit_order {
-            SubmitOrder::LogFirst if !self.settings.stamps_late() => {
+            SubmitOrder::LogFirst => {
                 self.log_own(draft, outputs);
                 self.take_own(message, outputs);
             }
@@ -93,7 +91,7 @@ impl State {
         let bytes = framed_record(self.settings.profile, &record);
         let ids = self.append(LogName::Send, bytes, outputs);
         outputs.push(Output::Sync);
-        // There is one record, unless a faulty strategy kept a torn tail (D7) or allowed LF in a payload (D20).
+        // There is one record, unless a faulty strategy kept a torn tail (D7).
         for record in ids.filter_map(|id| self.disk.send_log.get(id)) {
             let message = Arc::clone(&message);
             self.sent.push_back(Entry { record, message });
@@ -121,13 +119,10 @@ impl State {
         if !self.settings.is_peer(peer) {
             return outputs.push(Output::Flushed(Err(FlushError::UnknownPeer)));
         }
-        faulty::stamp_all(self, outputs);
         let cursor = self.disk.record.cursors.get(peer);
         let flushed = faulty::hold_back(self, peer, cursor);
         let flushed = flushed.unwrap_or_else(|| self.transfer_above(cursor));
-        let upto = flushed.upto;
         outputs.push(Output::Flushed(Ok(flushed)));
-        faulty::confirm_on_write(self, peer, upto, outputs);
     }
 
     /// Returns a transfer with all messages of the send log whose sequence number is above `cursor`.
@@ -139,7 +134,7 @@ impl State {
         let upto = upto.map_or(cursor, |entry| entry.message.seq());
         let wire = match settings.profile {
             Profile::Text => entries
-                .map(|entry| text::connection_of(&settings.line_of(&entry.message, &entry.record)))
+                .map(|entry| text::connection_of(&entry.record))
                 .collect(),
             Profile::Framed if entries.len() == 0 => Vec::new(),
             Profile::Framed => {
@@ -166,7 +161,7 @@ impl State {
 
     /// Records that `peer` confirmed the messages up to `seq`, and removes those that all peers have confirmed from the
     /// send log.
-    pub(super) fn confirm(&mut self, peer: Node, seq: u64, outputs: &mut Vec<Output>) {
+    fn confirm(&mut self, peer: Node, seq: u64, outputs: &mut Vec<Output>) {
         if !self
             .settings
             .is_above(seq, self.disk.record.cursors.get(peer))
@@ -187,11 +182,7 @@ impl State {
             return;
         };
         let confirmed = |entry: &Entry| !settings.is_above(entry.message.seq(), smallest);
-        let count = if settings.stamps_late() {
-            faulty::stamped_and_confirmed(self, smallest)
-        } else {
-            self.sent.partition_point(confirmed)
-        };
+        let count = self.sent.partition_point(confirmed);
         if count == 0 {
             return;
         }
@@ -250,9 +241,6 @@ impl Settings {
 
     /// Formats a message line of the text profile (spec 3.1).
     fn line(&self, stamp: &Clock, payload: Bytes) -> Result<Bytes, SubmitError> {
-        if let Some(record) = faulty::record(self, stamp, &payload) {
-            return Ok(record);
-        }
         let line = self.text_line(stamp, payload);
         text::format_message(&line).map_err(|_| SubmitError::UnrepresentableField {
             what: "payload",
@@ -261,7 +249,7 @@ impl Settings {
     }
 
     /// Returns the unformatted message line for a payload with `stamp`.
-    pub(super) fn text_line(&self, stamp: &Clock, payload: Bytes) -> text::Line {
+    fn text_line(&self, stamp: &Clock, payload: Bytes) -> text::Line {
         text::Line {
             sender: self.group.name(self.me).clone(),
             clock: self.named(stamp, u64::cast_signed),
@@ -269,19 +257,10 @@ impl Settings {
         }
     }
 
-    /// Returns the message line for a record of the send log.
-    fn line_of(&self, message: &Message, record: &Bytes) -> Bytes {
-        if self.stamps_late() {
-            faulty::stamped_line(self, message, record)
-        } else {
-            record.clone()
-        }
-    }
-
     /// Returns a submitted message as it is sent: a line without its terminator, or a frame.
     fn wire_of(&self, draft: &Draft) -> Bytes {
         match self.profile {
-            Profile::Text => self.line_of(&draft.message, &draft.record),
+            Profile::Text => draft.record.clone(),
             Profile::Framed => framed::frame(&draft.record),
         }
     }

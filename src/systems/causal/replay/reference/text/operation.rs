@@ -107,7 +107,7 @@ impl Operation {
         Ok(self.format_unchecked())
     }
 
-    /// Formats the payload without checking that it can be parsed again (D20).
+    /// Formats the payload without checking that it can be parsed again.
     pub fn format_unchecked(&self) -> Bytes {
         let parts = self.parts();
         let head = self.user.len() + base64::encoded_len(self.mailbox.len());

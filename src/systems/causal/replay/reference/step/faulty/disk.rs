@@ -6,11 +6,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::super::wire::text_operation;
 use crate::Clock;
 use crate::replay::reference::log::{Log, LogName};
 use crate::replay::reference::state::{Disk, Halt, State};
-use crate::replay::strategy::{ClockSave, Malformed, Overflow, Removal, Representable, TornTail};
+use crate::replay::strategy::{ClockSave, Malformed, Overflow, Removal, TornTail};
 use crate::replay::{Change, Entry, Message, Output, Settings, Write, clock_file};
 
 /// Applies a kind of write that only seeded bugs make.
@@ -132,13 +131,8 @@ pub(in super::super) fn sent(settings: &Settings, disk: &Disk) -> VecDeque<Entry
     let mut sent: VecDeque<Entry> = VecDeque::new();
     for (_, record) in disk.send_log.iter() {
         let last = sent.back().map(|entry| &*entry.message);
-        let message = if settings.stamps_late() {
-            settings.unstamped(&disk.record.clock, sent.len() as u64 + 1, &record)
-        } else {
-            let garbage = |_| settings.garbage(last, &disk.record.clock);
-            settings.own_message(&record).unwrap_or_else(garbage)
-        };
-        let message = Arc::new(message);
+        let garbage = |_| settings.garbage(last, &disk.record.clock);
+        let message = Arc::new(settings.own_message(&record).unwrap_or_else(garbage));
         sent.push_back(Entry { record, message });
     }
     sent
@@ -151,27 +145,13 @@ impl Settings {
         strategies.malformed == Malformed::Fatal
             || strategies.torn_tail == TornTail::Kept
             || strategies.removal == Removal::InPlace
-            || strategies.representable == Representable::Unchecked
             || strategies.overflow == Overflow::Wraps
-            || self.stamps_late()
     }
 
     /// Formats a clock as a clock file (spec 5).
     fn clock_file(&self, clock: &Clock) -> Bytes {
         let file = clock_file::format(&self.named(clock, u64::cast_signed));
         file.expect("members of a group have legal names").into()
-    }
-
-    /// Returns the message for a logged payload without a vector clock, assuming that this node's entry in `clock`
-    /// grows by `ahead` until it is sent.
-    fn unstamped(&self, clock: &Clock, ahead: u64, payload: &Bytes) -> Message {
-        let mut stamp = clock.clone();
-        stamp.set(self.me, clock.get(self.me).saturating_add(ahead));
-        Message {
-            sender: self.me,
-            stamp,
-            operation: text_operation(payload),
-        }
     }
 
     /// Returns a placeholder message for an invalid record of the send log. It has the previous message's vector clock,

@@ -1,39 +1,13 @@
-//! Seeded bugs: scans that stop early, multiple receivers, and misordered delivery writes (D5, D6, D11, D16, D18).
+//! Seeded bugs: scans that stop early, and misordered delivery writes (D5, D6, D16, D18).
 
-use std::collections::VecDeque;
-use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use super::super::wire::Admitted;
-use crate::replay::reference::delivery::{Found, Pending, Scan};
+use crate::replay::reference::delivery::{Found, Scan};
 use crate::replay::reference::state::{Halt, State};
-use crate::replay::strategy::{Malformed, Overflow, Receivers, WaitingEntry};
-use crate::replay::{Change, Entry, Message, Output, Profile, Settings};
-use crate::{Clock, Node};
-
-/// The state that a faulty node loses in a crash. Empty in correct nodes.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-pub(crate) struct Volatile {
-    /// A separate receiver for each peer, if the node has defect D11.
-    receivers: Vec<PeerReceiver>,
-    /// The index of the receiver that gets the next transfer.
-    turn: usize,
-    /// The oldest messages of the send log, with the vector clocks that they got at send time (defect D3).
-    pub(super) stamps: VecDeque<Arc<Message>>,
-}
-
-/// One of several receivers in a node, with its own clock (defect D11). After a crash, all receivers start from the
-/// node's clock and the first gets the log. This is milder than upstream, where each has its own log.
-#[derive(Clone, Debug)]
-struct PeerReceiver {
-    clock: Clock,
-    pending: Pending<Entry>,
-    /// Whether the entry that the scan returned last belongs to this receiver.
-    active: bool,
-}
+use crate::replay::strategy::{Malformed, Overflow, WaitingEntry};
+use crate::replay::{Change, Entry, Message, Output, Profile};
 
 /// The records at which a defective scan of the receive log crashes or hangs, and the scan's position. Derived from the
 /// log.
@@ -53,7 +27,6 @@ pub(in super::super) fn may_stray(state: &State) -> bool {
     !state.obstacles.is_clear()
         || !state.disk.receive_log.tail().is_empty()
         || strategies.waiting_entry != WaitingEntry::Passed
-        || strategies.receivers != Receivers::One
         || strategies.overflow != Overflow::Refused
 }
 
@@ -64,7 +37,11 @@ pub(in super::super) fn found(state: &mut State) -> Option<Found<Entry>> {
     }
     let forever = state.settings.strategies.waiting_entry == WaitingEntry::LookedAtForever;
     let spins = forever && state.pending.blocked(&state.disk.record.clock);
-    let next = if spins { None } else { next(state) };
+    let next = if spins {
+        None
+    } else {
+        state.pending.next(&state.disk.record.clock)
+    };
     let id = next
         .as_ref()
         .map(|(Found::Apply { id, .. } | Found::Duplicate { id, .. })| *id);
@@ -82,21 +59,6 @@ pub(in super::super) fn found(state: &mut State) -> Option<Found<Entry>> {
     }
     state.obstacles.position = id;
     next
-}
-
-fn next(state: &mut State) -> Option<Found<Entry>> {
-    let clock = &state.disk.record.clock;
-    if state.settings.strategies.receivers == Receivers::One {
-        return state.pending.next(clock);
-    }
-    let me = state.settings.me;
-    let own = clock.get(me);
-    state.volatile.receivers.iter_mut().find_map(|receiver| {
-        receiver.clock.set(me, own);
-        let found = receiver.pending.next(&receiver.clock);
-        receiver.active = found.is_some();
-        found
-    })
 }
 
 /// Returns the oldest record that crashes the node: an undecodable one, or a torn tail in the framed profile (D6, D8).
@@ -181,58 +143,6 @@ pub(in super::super) fn index_again(state: &mut State, ids: Range<u64>) {
     }
 }
 
-/// Hands an entry to the receiver whose turn it is (D11).
-pub(in super::super) fn push_to_receiver(state: &mut State, id: u64, entry: Entry) {
-    let (me, own, turn) = (state.settings.me, state.own(), state.volatile.turn);
-    if let Some(receiver) = state.volatile.receivers.get_mut(turn) {
-        receiver.clock.set(me, own);
-        receiver.pending.push(id, entry);
-    }
-}
-
-impl Volatile {
-    pub(in super::super) fn new(settings: &Settings, clock: &Clock) -> Self {
-        let receivers = match settings.strategies.receivers {
-            Receivers::One => 0,
-            Receivers::PerPeer => settings.group.size() - 1,
-        };
-        let receiver = || PeerReceiver {
-            clock: clock.clone(),
-            pending: settings.no_entries(),
-            active: false,
-        };
-        Self {
-            receivers: std::iter::repeat_with(receiver).take(receivers).collect(),
-            ..Self::default()
-        }
-    }
-
-    /// Returns the entries of all receivers.
-    pub(crate) fn received(&self) -> impl Iterator<Item = &Entry> {
-        let receivers = self.receivers.iter();
-        receivers.flat_map(|receiver| receiver.pending.iter().map(|(_, entry)| entry))
-    }
-
-    /// Routes the next transfer to the next receiver, if there are several.
-    pub(in super::super) fn turn_to_next(&mut self) {
-        let next = (self.turn + 1).checked_rem(self.receivers.len());
-        self.turn = next.unwrap_or(0);
-    }
-
-    pub(in super::super) fn rewind(&mut self) {
-        for receiver in &mut self.receivers {
-            receiver.pending.rewind();
-        }
-    }
-
-    pub(in super::super) fn delivered(&mut self, sender: Node, seq: u64) {
-        for receiver in self.receivers.iter_mut().filter(|receiver| receiver.active) {
-            receiver.clock.set(sender, seq);
-            receiver.pending.delivered(sender, seq, &receiver.clock);
-        }
-    }
-}
-
 impl Obstacles {
     /// Returns whether the receive log has no undecodable or permanently undeliverable record.
     pub(in super::super) const fn is_clear(&self) -> bool {
@@ -255,35 +165,5 @@ impl Obstacles {
         if self.never.is_none() {
             self.never = Some(id);
         }
-    }
-}
-
-impl PartialEq for PeerReceiver {
-    fn eq(&self, other: &Self) -> bool {
-        self.clock == other.clock && self.entries().eq(other.entries())
-    }
-}
-
-impl Eq for PeerReceiver {}
-
-impl Hash for PeerReceiver {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.clock.hash(state);
-        for entry in self.entries() {
-            entry.hash(state);
-        }
-    }
-}
-
-impl Serialize for PeerReceiver {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let records = self.entries().map(|entry| &entry.record);
-        (&self.clock, records.collect::<Vec<_>>()).serialize(serializer)
-    }
-}
-
-impl PeerReceiver {
-    fn entries(&self) -> impl Iterator<Item = &Entry> {
-        self.pending.iter().map(|(_, entry)| entry)
     }
 }
