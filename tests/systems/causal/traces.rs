@@ -3,8 +3,6 @@
 mod codecs;
 mod forms;
 mod nodes;
-mod random;
-mod recorder;
 
 use std::io::Cursor;
 

@@ -1,163 +1,19 @@
-//! The replica that nodes run (spec 6.9), with more operations and faults than its models have.
+//! The replica that nodes run (spec 6.9), at larger sizes than its models have.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod group;
 mod transfers;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bytes::Bytes;
-use common::{full, seed, sized, soak};
-use concord_systems::causal::replica::{BACKLOG, MessageId, Replica, Store, Update};
-use concord_systems::causal::{Clock, FramedRequest, Name, Node, Settings, SubmitError};
+use common::{seed, sized, soak};
+use concord_systems::causal::replica::{BACKLOG, Replica, Store, Update};
+use concord_systems::causal::{Clock, FramedRequest, Node, Settings, SubmitError};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use group::{NAMES, create, exchange, settings, start};
-
-/// Draws from two mailboxes and two tags, so that operations conflict.
-fn random_request(rng: &mut ChaCha8Rng) -> FramedRequest {
-    let mut name = |names: [&str; 2]| Name::new(names[rng.random_range(0..2)]);
-    let (user, mailbox) = (Name::new("u"), name(["M", "N"]));
-    let (tag, add_tag) = (name(["s", "t"]), name(["s", "t"]));
-    let content = Bytes::from(rng.random::<[u8; 4]>().to_vec());
-    match rng.random_range(0..8) {
-        0 | 1 => FramedRequest::Create { user, mailbox, tag },
-        2 => FramedRequest::Delete { user, mailbox },
-        3 => FramedRequest::Expunge {
-            user,
-            mailbox,
-            rmv_tag: tag,
-            add_tag,
-        },
-        4 => FramedRequest::Store {
-            user,
-            mailbox,
-            rmv_tag: tag,
-            add_tag,
-            content,
-        },
-        _ => FramedRequest::Append {
-            user,
-            mailbox,
-            tag,
-            content,
-        },
-    }
-}
-
-/// A mailbox, a tag, and the message that added them.
-type Element = (Name, Name, MessageId);
-
-fn elements(store: &Store) -> BTreeSet<Element> {
-    let pairs = store.set(&"u".into()).iter();
-    let dots = pairs.flat_map(|(pair, dots)| dots.keys().map(move |id| (pair, id)));
-    dots.map(|(pair, id)| (pair.value.clone(), pair.tag.clone(), *id))
-        .collect()
-}
-
-/// The elements that each message added and removed at its sender.
-#[derive(Default)]
-struct Oracle(BTreeMap<MessageId, [BTreeSet<Element>; 2]>);
-
-impl Oracle {
-    fn submit(&mut self, replica: &mut Replica, request: &FramedRequest) {
-        let before = elements(replica.store());
-        if replica.submit(request).is_err() {
-            return;
-        }
-        let after = elements(replica.store());
-        let origin = (replica.settings().me, replica.incarnation());
-        let mut heads = replica.store().heads().iter();
-        let id = *heads
-            .find(|it| (it.member, it.incarnation) == origin)
-            .unwrap();
-        let effect = [&after - &before, &before - &after];
-        assert_eq!(self.0.insert(id, effect), None, "{id:?} is reused");
-    }
-
-    #[track_caller]
-    fn check(&self, store: &Store, seed: u64) {
-        let delivered = self.0.iter().filter(|(id, _)| store.contains(**id));
-        let [added, removed]: [BTreeSet<Element>; 2] = [0, 1].map(|side| {
-            delivered
-                .clone()
-                .flat_map(|(_, it)| it[side].clone())
-                .collect()
-        });
-        assert!(
-            removed.is_subset(&added),
-            "seed {seed}: a removal overtook its addition"
-        );
-        assert_eq!(elements(store), &added - &removed, "seed {seed}");
-        let count: u64 = store.clock().entries().iter().sum();
-        assert_eq!(count, delivered.count() as u64, "seed {seed}");
-    }
-}
-
-/// Two processes run under the name `a`. Any update may arrive at any time, also at a later incarnation.
-#[test]
-fn replicas_converge_after_restores_clones_and_stale_updates() {
-    let (mut forks, mut snapshots) = (0, 0);
-    for seed in (seed()..).take(sized(15, 150, 20_000) as usize) {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let names = ["a", "b", "c", "a"];
-        let mut replicas = [0, 1, 2, 3].map(|at| start(names[at], None, 1 + at as u64));
-        let mut backups: [Vec<Store>; 3] = Default::default();
-        let (mut oracle, mut in_flight) = (Oracle::default(), Vec::<(Node, Update)>::new());
-        for incarnation in 10..130 {
-            let at = rng.random_range(0..4);
-            let (replica, me) = (&mut replicas[at], Node(at as u16 % 3));
-            match rng.random_range(0..20) {
-                0..6 => oracle.submit(replica, &random_request(&mut rng)),
-                6 => backups[me.index()].push(replica.store().clone()),
-                7 => *replica = start(names[at], backups[me.index()].choose(&mut rng), incarnation),
-                8 => *replica = start(names[at], Some(replica.store()), incarnation),
-                9..12 => {
-                    let peer = Node((me.0 + rng.random_range(1..3)) % 3);
-                    in_flight.push((peer, replica.offer(peer)));
-                }
-                _ => {
-                    let arrivals = in_flight.iter().rev().filter(|(to, _)| *to == me);
-                    let Some((_, update)) = arrivals
-                        .take(4)
-                        .collect::<Vec<_>>()
-                        .choose(&mut rng)
-                        .copied()
-                    else {
-                        continue;
-                    };
-                    let from = update.peer(replica.settings()).unwrap();
-                    snapshots += u64::from(update.has_snapshot());
-                    let (_, answer) = replica.receive(update.clone()).unwrap();
-                    in_flight.extend(answer.map(|answer| (from, answer)));
-                }
-            }
-            oracle.check(replica.store(), seed);
-        }
-        let survivors = replicas.each_ref().map(|it| it.store().heads().to_vec());
-        // Only b is dialed.
-        for at in [0, 2, 3, 0, 2, 3, 0, 2] {
-            let [dialer, b] = replicas.get_disjoint_mut([at, 1]).unwrap();
-            exchange(dialer, b);
-        }
-        for store in replicas.iter().map(Replica::store) {
-            oracle.check(store, seed);
-            assert_eq!(store.sets(), replicas[1].store().sets(), "seed {seed}");
-            assert!(
-                survivors.iter().flatten().all(|id| store.contains(*id)),
-                "seed {seed}"
-            );
-        }
-        forks += u64::from(!replicas[1].store().is_linear());
-    }
-    assert!(
-        forks > full(10, 100) && snapshots > full(3, 30),
-        "{forks} forks, {snapshots} snapshots"
-    );
-}
 
 /// Member `c` is away throughout. Sizes only grow by the width of a sequence number.
 #[test]

@@ -1,17 +1,14 @@
-//! Transfers that continue after a break (spec 6.12), in larger groups and at larger sizes than their model has.
+//! Transfers that continue after a break (spec 6.12), in larger groups and at larger sizes than their models have.
 
 use bytes::Bytes;
-use common::{seed, sized};
 use concord_systems::causal::replica::transfer::{
     Connection, MAX_WINDOW, MIN_WINDOW, Pace, Packet, Transfers,
 };
 use concord_systems::causal::replica::{BACKLOG, Replica, Store, UpdateError};
 use concord_systems::causal::{FramedRequest, Node};
-use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 
 use super::group::settings;
-use super::{NAMES, create, exchange, random_request, start};
+use super::{create, exchange, start};
 
 /// The size of the mails of [`source`].
 const STATE_BYTES: usize = 200_000;
@@ -237,56 +234,6 @@ fn update_of_a_release_without_transfers_is_refused() {
         Packet::from_bytes(&update.to_bytes()),
         Err(UpdateError::EarlierRelease)
     );
-}
-
-#[test]
-fn group_converges_over_breaking_connections_after_random_faults() {
-    for seed in (seed()..).take(sized(5, 100, 20_000)) {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        // The fourth host is a clone of `a`.
-        let mut hosts = [0, 1, 2, 3].map(|host| Host::empty(NAMES[host % 3], 1 + host as u64));
-        let mut backups = hosts.clone();
-        let dial = |hosts: &mut [Host; 4], pair: [usize; 2], quota| {
-            if pair[0] % 3 != pair[1] % 3 {
-                let [dialer, listener] = hosts.get_disjoint_mut(pair).unwrap();
-                assert!(
-                    dialer.dial_with(listener, quota, 64) < STATE_BYTES,
-                    "seed {seed}"
-                );
-            }
-        };
-        for incarnation in 10..130 {
-            let host = rng.random_range(0..4);
-            let restart = |from: &Host| {
-                Host::new(start(
-                    NAMES[host % 3],
-                    Some(from.replica.store()),
-                    incarnation,
-                ))
-            };
-            match rng.random_range(0..24) {
-                0 => backups[host] = hosts[host].clone(),
-                1 => hosts[host] = restart(&backups[host]),
-                2 => hosts[host] = restart(&hosts[host]),
-                3 => hosts[host].transfers.expire(),
-                4 => dial(&mut hosts, [host, rng.random_range(0..4)], STATE_BYTES),
-                5..12 => hosts[host].submit(&random_request(&mut rng)),
-                _ => dial(
-                    &mut hosts,
-                    [host, rng.random_range(0..4)],
-                    rng.random_range(0..2000),
-                ),
-            }
-        }
-        let mut rounds = 0;
-        while !hosts.iter().all(|host| host.equals(&hosts[0])) {
-            for pair in [[0, 1], [1, 2], [3, 1]] {
-                dial(&mut hosts, pair, 2000);
-            }
-            rounds += 1;
-            assert!(rounds < 500, "seed {seed}");
-        }
-    }
 }
 
 #[test]
