@@ -1,13 +1,10 @@
 //! The registry entry of the catalog.
 
-use concord_model_definitions::catalog::{commits, engine, large_store, records};
+use concord_model_definitions::catalog::{commits, engine, nodes, walks};
 use concord_model_definitions::replay;
 
 use crate::checking;
 use crate::registry::{NotExpressible, Subject, System};
-
-#[doc(hidden)]
-pub use concord_model_definitions::catalog::{nodes, store};
 
 /// The catalog's entry in the registry.
 pub const SYSTEM: System = System {
@@ -18,30 +15,71 @@ pub const SYSTEM: System = System {
     not_expressible: NOT_EXPRESSIBLE,
 };
 
-const CORE: &str =
-    "Checks the current core, `catalog::Task`, `Engine` or `Store`, which users run.";
+const NODES: &str =
+    "Checks the current core: nodes interleave the steps of their calls on one store.";
+const ENGINE: &str =
+    "Checks the current core: threads count accesses and install snapshots on one engine.";
+const COMMITS: &str =
+    "Checks the current core: transactions commit while their keys move between groups.";
+const SEQUENCES: &str =
+    "Checks the current core: each sequence of calls is compared with a sequential reference.";
+const LARGE_TABLES: &str = "Checks the current core: sequences of calls reach the index, the store's summary, and the \
+                            limits of the history and the delta log.";
 
 fn models() -> Vec<Box<dyn Subject>> {
+    let [sequences, large_tables] = walks::sequences::models();
     let groups = [
-        checking(CORE, nodes::models()),
-        checking(CORE, [engine::model()]),
-        checking(CORE, [engine::registrations::model()]),
-        checking(CORE, [commits::model()]),
-        checking(CORE, [store::model()]),
-        checking(CORE, records::models()),
-        checking(CORE, [large_store::model()]),
+        checking(NODES, nodes::models()),
+        checking(ENGINE, [engine::model()]),
+        checking(COMMITS, [commits::model()]),
+        checking(SEQUENCES, [sequences]),
+        checking(LARGE_TABLES, [large_tables]),
     ];
     groups.into_iter().flatten().collect()
 }
 
 const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     kept(
+        "D1",
+        "Affects only an error code, which the test `truncated_route_is_an_invalid_record` checks.",
+    ),
+    kept(
+        "D3",
+        "Corrected. The patch `late_bootstrap_fails` brings it back.",
+    ),
+    kept(
+        "D6",
+        "The catalog writes no unknown mutation. The test \
+         `batch_with_an_unknown_op_changes_nothing` covers both stores.",
+    ),
+    kept(
+        "D7",
+        "Corrected. The patch `scan_includes_its_end` brings it back.",
+    ),
+    kept(
+        "D9",
+        "Corrected. The patch `stale_split_reported` brings it back.",
+    ),
+    kept(
+        "D10",
+        "Only revision 1 has equal starts. The trace of the test \
+         `newest_route_wins_on_equal_starts` checks their order.",
+    ),
+    kept(
+        "D11",
+        "Corrected. The patch `unbounded_clean_up` brings it back.",
+    ),
+    kept(
+        "H1",
+        "Corrected in revision 2. The patch `route_hides_host` brings it back.",
+    ),
+    kept(
         "H2",
         "Allowed behavior, shown by `halves_vanished` in catalog/engine.",
     ),
     kept(
         "H3",
-        "Corrected in revision 2, and caught as `first_key_split_off` in catalog/walks.",
+        "Corrected in revision 2. The patch `first_key_split_off` brings it back.",
     ),
     kept(
         "H4",
@@ -49,7 +87,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H5",
-        "Corrected in revision 2, and caught as `empty_table_seeded` in catalog/walks.",
+        "Corrected in revision 2. The patch `empty_table_seeded` brings it back.",
     ),
     kept(
         "H6",
@@ -57,11 +95,15 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H7",
-        "Corrected in revision 2. Revision 1 shows it by `saved_then_stale` in catalog/rollbacks.",
+        "Corrected in revision 2. The patch `restore_ignored` brings it back.",
     ),
     kept(
         "H8",
-        "Corrected in revision 2, and caught as `restore_ignored` in catalog/walks.",
+        "Corrected in revision 2. The patch `restore_ignored` brings it back.",
+    ),
+    kept(
+        "H9",
+        "Allowed behavior, shown by the test `timestamps_restart_with_each_engine`.",
     ),
     kept(
         "H10",
@@ -100,17 +142,24 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
         "Allowed behavior, shown by `older_reader_fails` in catalog/foreign_deltas.",
     ),
     kept(
+        "H19",
+        "Corrected in revision 2. The patch `delta_keeps_local_route` brings it back.",
+    ),
+    kept(
         "H20",
-        "Corrected in revision 2, and caught as `restore_ignored` in catalog/walks.",
+        "Corrected in revision 2. The patch `restore_ignored` brings it back.",
     ),
     kept(
         "H21",
-        "Corrected in revision 2. Revision 1 shows it by `hole_in_the_log` in catalog/foreign_deltas.",
+        "Corrected in revision 2. The patch `restore_ignored` brings it back.",
+    ),
+    kept(
+        "H22",
+        "Corrected in revision 2. The patch `guard_ignores_local_route` brings it back.",
     ),
     kept(
         "C1",
-        "A data race within one engine. loom finds it in a variant of the shell \
-         (tests/loom/catalog).",
+        "A data race within one engine, which the loom test `shared_stripe_loses_no_accesses` rules out.",
     ),
     kept(
         "C2",

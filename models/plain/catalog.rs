@@ -15,9 +15,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use concord_catalog::durable::{self, Snapshot, Step};
+use concord_catalog::durable::{self, Snapshot};
 use concord_catalog::store::{CommitAt, Memory, Mutation};
-use concord_catalog::strategy::Strategies;
 use concord_catalog::{Error, RouteState, RouteTable, Store, TableError};
 use concord_catalog::{Level, Route, SavePlan, Settings, SplitPlan};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
@@ -26,6 +25,9 @@ use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 pub const SIZES: RangeInclusive<usize> = 1..=CHANGES.len();
 /// The number of clients, unless another is chosen.
 pub const DEFAULT_SIZE: usize = 3;
+/// The base catalog. Level two would also write a log of deltas.
+const SETTINGS: Settings = Settings::strict(Level::One);
+
 /// The change that each client makes.
 const CHANGES: [Change; 8] = [
     Change::Split { key: "g" },
@@ -50,7 +52,7 @@ enum Change {
 #[derive(Clone)]
 pub struct Catalog {
     clients: usize,
-    strategies: Strategies,
+    has_bug: bool,
 }
 
 /// A state of the whole system.
@@ -81,6 +83,12 @@ enum Client {
     Stale,
     Saving(SavePlan),
     Splitting(SplitPlan),
+    /// Upstream's bug: the client has chosen the timestamp of its batch, but has yet to write it.
+    Timed {
+        batch: Vec<Mutation>,
+        read_ts: u64,
+        commit_ts: u64,
+    },
     Rejected,
     Done,
 }
@@ -101,11 +109,10 @@ impl Model for Catalog {
 
     fn init_states(&self) -> Vec<State> {
         let mut store = Memory::default();
-        let settings = self.settings();
         // Route 1 assigns all keys to group 1.
         let routes = vec![Route::new(1, "".into(), None, 1)];
-        let plan = SavePlan::prepare(&store, &settings, 0, routes.clone()).expect("a valid table");
-        plan.apply(&mut store, &settings).expect("no conflict");
+        let plan = SavePlan::prepare(&store, &SETTINGS, 0, routes.clone()).expect("a valid table");
+        plan.apply(&mut store, &SETTINGS).expect("no conflict");
         vec![State {
             store,
             clients: vec![Client::Ready; self.clients],
@@ -130,16 +137,24 @@ impl Model for Catalog {
         match action {
             Action::Advance { client } => {
                 let store = &mut state.store;
-                let settings = &self.settings();
                 state.clients[client] = match state.clients[client].clone() {
                     Client::Ready | Client::Stale | Client::Rejected => {
-                        Client::HasRead(self.read(store))
+                        Client::HasRead(read(store))
                     }
-                    Client::HasRead(read) => self.prepare(store, read, CHANGES[client])?,
-                    Client::Saving(plan) => after(plan.advance(store, settings), Client::Saving),
-                    Client::Splitting(plan) => {
-                        after(plan.advance(store, settings), Client::Splitting)
+                    Client::HasRead(seen) => Self::prepare(store, seen, CHANGES[client])?,
+                    Client::Saving(plan) if self.has_bug => {
+                        timed(store, plan.mutations(), plan.read_ts())
                     }
+                    Client::Splitting(plan) if self.has_bug => {
+                        timed(store, plan.mutations(), plan.read_ts())
+                    }
+                    Client::Saving(plan) => after(plan.apply(store, &SETTINGS)),
+                    Client::Splitting(plan) => after(plan.commit(store, &SETTINGS)),
+                    Client::Timed {
+                        batch,
+                        read_ts,
+                        commit_ts,
+                    } => after(store.apply(&batch, read_ts, CommitAt::Exactly(commit_ts))),
                     Client::Done => return None,
                 };
                 if state.clients[client] == Client::Done {
@@ -176,17 +191,17 @@ impl Model for Catalog {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::<Self>::always("no_lost_change", |model, state| {
-                owners(&model.read(&state.store).routes) == state.expected.owners
+            Property::<Self>::always("no_lost_change", |_, state| {
+                owners(&read(&state.store).routes) == state.expected.owners
             }),
-            Property::<Self>::always("one_version_per_change", |model, state| {
+            Property::<Self>::always("one_version_per_change", |_, state| {
                 let clients = state.clients.iter();
                 let changes = clients.filter(|client| **client == Client::Done).count();
-                model.read(&state.store).version == 1 + changes as u64
+                read(&state.store).version == 1 + changes as u64
             }),
             // A table refuses overlaps. A gap would begin at the end of a route.
-            Property::<Self>::always("no_gap_or_overlap", |model, state| {
-                RouteTable::new(model.read(&state.store).routes).is_ok_and(|table| {
+            Property::<Self>::always("no_gap_or_overlap", |_, state| {
+                RouteTable::new(read(&state.store).routes).is_ok_and(|table| {
                     let mut ends = table.routes().flat_map(|route| route.end.as_deref());
                     ends.all(|key| {
                         table
@@ -197,14 +212,24 @@ impl Model for Catalog {
                 })
             }),
             Property::<Self>::always("no_id_is_reused", |_, state| {
-                state.table.routes().map(|route| route.id).max() == Some(state.expected.used_ids)
+                let used = Some(state.expected.used_ids);
+                // The store may skip ids.
+                let stored = read(&state.store).routes;
+                state.table.routes().map(|route| route.id).max() == used
+                    && stored.iter().map(|route| route.id).max() >= used
             }),
             Property::<Self>::always("moved_routes_migrate", |_, state| {
                 let mut routes = state.table.routes();
                 routes.all(|it| (it.group != 1) == (it.state == RouteState::MigratingTarget))
             }),
-            Property::<Self>::always("table_matches_store", |model, state| {
-                state.table.routes().eq(&model.read(&state.store).routes)
+            Property::<Self>::always("table_matches_store", |_, state| {
+                let fields = |it: &Route| (it.start.clone(), it.end.clone(), it.group, it.state);
+                let stored = read(&state.store).routes;
+                state
+                    .table
+                    .routes()
+                    .map(fields)
+                    .eq(stored.iter().map(fields))
             }),
             Property::<Self>::sometimes("stale_version_is_refused", |_, state| {
                 state.clients.contains(&Client::Stale)
@@ -222,43 +247,22 @@ impl Model for Catalog {
 impl Catalog {
     /// Returns the model of a catalog with `clients`, with or without upstream's bug.
     pub fn new(clients: usize, has_bug: bool) -> Self {
-        let strategies = if has_bug {
-            Strategies::UPSTREAM
-        } else {
-            Strategies::CORRECT
-        };
-        Self {
-            clients,
-            strategies,
-        }
-    }
-
-    /// Selects the base catalog. Level two would also write a log of deltas.
-    fn settings(&self) -> Settings {
-        Settings {
-            strategies: self.strategies,
-            ..Settings::strict(Level::One)
-        }
-    }
-
-    fn read(&self, store: &Memory) -> Snapshot {
-        durable::snapshot(store, &self.settings()).expect("a readable table")
+        Self { clients, has_bug }
     }
 
     /// Plans a change of the table that a client has read. Returns `None` if the table does not allow the change.
-    fn prepare(&self, store: &Memory, read: Snapshot, change: Change) -> Option<Client> {
-        let settings = &self.settings();
-        let mut table = RouteTable::new(read.routes).ok()?;
+    fn prepare(store: &Memory, seen: Snapshot, change: Change) -> Option<Client> {
+        let mut table = RouteTable::new(seen.routes).ok()?;
         let plan = match change {
             Change::Split { key } => {
                 let id = table.lookup(key)?.id;
-                SplitPlan::prepare(store, settings, read.version, id, key.as_bytes())
+                SplitPlan::prepare(store, &SETTINGS, seen.version, id, key.as_bytes())
                     .map(Client::Splitting)
             }
             Change::Move { .. } => {
                 change.apply(&mut table).ok()?;
                 let routes = table.routes().cloned().collect();
-                SavePlan::prepare(store, settings, read.version, routes).map(Client::Saving)
+                SavePlan::prepare(store, &SETTINGS, seen.version, routes).map(Client::Saving)
             }
         };
         match plan {
@@ -302,6 +306,10 @@ impl Change {
     }
 }
 
+fn read(store: &Memory) -> Snapshot {
+    durable::snapshot(store, &SETTINGS).expect("a readable table")
+}
+
 /// Returns the first key and the group of each route.
 fn owners(routes: &[Route]) -> BTreeMap<&str, u64> {
     let starts = routes
@@ -310,12 +318,17 @@ fn owners(routes: &[Route]) -> BTreeMap<&str, u64> {
     starts.zip(routes.iter().map(|it| it.group)).collect()
 }
 
-/// Returns a client's progress after a step of its commit. Only a defective commit needs a second step.
-fn after<Plan, T>(step: Step<Plan, T>, unfinished: fn(Plan) -> Client) -> Client {
-    match step {
-        Step::Next(plan) => unfinished(plan),
-        Step::Done(Ok(_)) => Client::Done,
-        Step::Done(Err(_)) => Client::Rejected,
+/// Returns a client's progress after its commit.
+fn after<T>(commit: Result<T, Error>) -> Client {
+    commit.map_or(Client::Rejected, |_| Client::Done)
+}
+
+/// Chooses the timestamp of a batch without writing it.
+fn timed(store: &Memory, batch: &[Mutation], read_ts: u64) -> Client {
+    Client::Timed {
+        batch: batch.to_vec(),
+        read_ts,
+        commit_ts: store.last_commit_ts().expect("memory does not fail") + 1,
     }
 }
 
@@ -339,7 +352,7 @@ impl fmt::Display for Change {
 /// The end of a counterexample.
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let table = Catalog::new(self.clients.len(), false).read(&self.store);
+        let table = read(&self.store);
         let (stored, expected) = (owners(&table.routes), &self.expected.owners);
         writeln!(
             f,

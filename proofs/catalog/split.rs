@@ -73,22 +73,11 @@ concord_systems::catalog_split!(catalog_puts;
 
         pub struct Settings {
             level: Level,
-            strategies: Strategies,
-        }
-
-        struct Strategies {
-            children: Children,
         }
 
         #[derive(Clone, PartialEq)]
         enum Level {
             One,
-        }
-
-        #[expect(dead_code, reason = "the other choice is a seeded bug")]
-        enum Children {
-            Inherit,
-            Active,
         }
 
         enum Record {
@@ -123,8 +112,7 @@ concord_systems::catalog_split!(catalog_puts;
 
         const VERSION: Address = Address::Version;
         const NEXT_ROUTE_ID: Address = Address::NextRouteId;
-        const AT: () = ();
-        const SETTINGS: Settings = Settings { level: Level::One, strategies: Strategies { children: Children::Inherit } };
+        const SETTINGS: Settings = Settings { level: Level::One };
 
         fn route_key(id: u64) -> Address {
             Address::Route(id)
@@ -169,7 +157,7 @@ concord_systems::catalog_split!(catalog_puts;
         }
 
         impl Commit {
-            fn new(mutations: Vec<Mutation>, _: u64, (): ()) -> Self {
+            fn new(mutations: Vec<Mutation>, _: u64, _: u64) -> Self {
                 Self(mutations)
             }
         }

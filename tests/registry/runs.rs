@@ -16,7 +16,6 @@ const MAX_SMALL_STATES: u64 = 3_000;
 const MAX_UNFAIR_STATES: u64 = 2_500;
 /// The models that only the full suite searches. They have few states, but their steps are slow without optimization.
 const SLOW_MODELS: &[&str] = &[
-    "catalog/large_store",
     "pullsync/bins",
     "pullsync/forgeries",
     "pullsync/large_intervals",

@@ -5,6 +5,7 @@
 
 mod model;
 pub(crate) mod preset;
+pub(crate) mod sequences;
 pub mod walks;
 
 use std::fmt::{Debug, Display};

@@ -214,8 +214,6 @@ errors! {
     Composed1VersionGcd {
         version: u64,
     } => ("composed1_version_gcd", "version {version} is not remembered any more"),
-    /// A truncated record, as upstream reports it (D1). The correct code never returns this.
-    EndOfInput => ("unexpected_eof", "unexpected end of input"),
     /// The store itself failed. Whether a write was carried out is unknown.
     Backend {
         /// The store's error message.

@@ -39,9 +39,9 @@ pub mod machine;
 pub mod replay;
 pub mod route;
 mod route_table;
+mod settings;
 pub mod shell;
 pub mod store;
-pub mod strategy;
 pub mod task;
 
 // The shell imports `crate::sync`, so that loom can compile it with its own primitives.
@@ -55,9 +55,8 @@ pub use error::Error;
 #[doc(inline)]
 pub use route::{Route, RouteState};
 pub use route_table::{RouteTable, TableError};
+pub use settings::{Admission, Level, Settings};
 #[doc(inline)]
 pub use store::Store;
-#[doc(inline)]
-pub use strategy::{Admission, Level, Settings};
 #[doc(inline)]
 pub use task::{Call, Task};

@@ -12,8 +12,8 @@ use super::durable::{
 use super::engine::Engine;
 use super::error::Error;
 use super::route::Route;
+use super::settings::Settings;
 use super::store::Store;
-use super::strategy::Settings;
 
 /// An operation that a node is asked to perform.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -114,16 +114,11 @@ impl Task {
             Self::Reading(reading) => {
                 Step::Done(reading.finish(store, settings).map(Returned::Snapshot))
             }
-            Self::Saving(plan) => plan
-                .advance(store, settings)
-                .within(Self::Saving, Returned::Saved),
-            Self::Splitting(plan) => match plan.advance(store, settings) {
-                Step::Next(plan) => Step::Next(Self::Splitting(plan)),
-                Step::Done(split) => Step::go_on(split.map(|split| {
-                    let adopting = Adopting::begin(split.commit_ts);
-                    Self::Adopting(Box::new(split), adopting)
-                })),
-            },
+            Self::Saving(plan) => Step::Done(plan.apply(store, settings).map(Returned::Saved)),
+            Self::Splitting(plan) => Step::go_on(plan.commit(store, settings).map(|split| {
+                let adopting = Adopting::begin(split.commit_ts);
+                Self::Adopting(Box::new(split), adopting)
+            })),
             Self::Adopting(split, adopting) => match adopting.advance(store, engine, settings) {
                 Step::Next(adopting) => Step::Next(Self::Adopting(split, adopting)),
                 Step::Done(adopted) => Step::Done(adopted.map(|()| Returned::Split(split))),

@@ -6,14 +6,12 @@ use crate::explore::{both_ways, explore, fails, reach};
 use crate::process::own_process;
 use crate::sync::{Arc, Count};
 
-use super::shell::stripes::{Collect, Counting, Strategies};
-use super::{CORE, SHELL, accesses, engine, install, joined, loads, routine, sound};
+use super::{accesses, engine, install, joined, loads, routine};
 
 /// Runs two counting threads, on separate stripes if available, and one reader. Returns whether the reader saw exactly
 /// one access.
-fn counted(stripes: usize, counting: Counting) -> bool {
-    let how = Strategies { counting, ..SHELL };
-    let engine = engine(0, stripes, CORE, how);
+fn counted(stripes: usize) -> bool {
+    let engine = engine(0, stripes);
     install(&engine, 1, None).expect("it is the first");
     let others = [(); 2].map(|()| accesses(&engine, b"b", 1));
     let found = engine.lookup(b"b").expect("it has no end");
@@ -26,16 +24,14 @@ fn counted(stripes: usize, counting: Counting) -> bool {
 
 #[test]
 fn shared_stripe_loses_no_accesses() {
-    reach("catalog: one stripe", 1_100, Some(3), || {
-        counted(0, Counting::Add)
-    });
+    reach("catalog: one stripe", 1_100, Some(3), || counted(0));
 }
 
 #[test]
 fn separate_stripes_lose_no_accesses() {
     for stripes in [1, 2] {
         reach("catalog: own stripes", 1_100, Some(3), move || {
-            counted(stripes, Counting::Add)
+            counted(stripes)
         });
     }
 }
@@ -44,7 +40,7 @@ fn separate_stripes_lose_no_accesses() {
 #[test]
 fn reused_stripe_keeps_its_counts() {
     both_ways("catalog: stripe handed on", 10, None, || {
-        let engine = sound(0, 1);
+        let engine = engine(0, 1);
         install(&engine, 1, None).expect("it is the first");
         let other = routine(&engine, |engine| {
             engine.accessor().record(b"b");
@@ -70,18 +66,11 @@ fn loom_detects_two_writers_on_one_stripe() {
     assert!(message.contains("Causality violation"), "{message}");
 }
 
-/// Defect C1: the load is not updated atomically.
-#[test]
-fn non_atomic_load_update_loses_a_count() {
-    let message = fails(|| counted(0, Counting::ReadAndWrite));
-    assert!(message.contains("a count was lost"), "{message}");
-}
-
 /// Registers a route during an access. In some interleaving, the accessor must still use the old table.
 #[test]
 fn access_through_an_old_table_is_counted() {
     reach("catalog: registration", 300, None, || {
-        let engine = sound(0, 2);
+        let engine = engine(0, 2);
         install(&engine, 1, Some("m")).expect("it is the first");
         let other = routine(&engine, |engine| {
             let mut accessor = engine.accessor();
@@ -103,7 +92,7 @@ fn access_through_an_old_table_is_counted() {
 fn rejected_split_subtracts_each_access_once() {
     own_process!();
     reach("catalog: refused split", 5_000, Some(3), || {
-        let engine = sound(2, 2);
+        let engine = engine(2, 2);
         install(&engine, 1, None).expect("it is the first");
         let others = [accesses(&engine, b"a", 2), accesses(&engine, b"a", 1)];
         let found = engine.lookup(b"b").expect("it has no end");
@@ -118,9 +107,8 @@ fn rejected_split_subtracts_each_access_once() {
 
 /// Counts three accesses to the start of a route with threshold 2, concurrently with a reader. Returns whether the
 /// reader saw the load both before and after it was reset.
-fn looked_at(stripes: usize, collect: Collect) -> bool {
-    let how = Strategies { collect, ..SHELL };
-    let engine = engine(2, stripes, CORE, how);
+fn looked_at(stripes: usize) -> bool {
+    let engine = engine(2, stripes);
     install(&engine, 1, None).expect("it is the first");
     let other = accesses(&engine, b"a", 3);
     let found = engine.lookup(b"b").expect("it has no end");
@@ -135,21 +123,15 @@ fn looked_at(stripes: usize, collect: Collect) -> bool {
 fn load_reads_are_linearizable() {
     for stripes in [0, 1] {
         reach("catalog: looked at", 160, Some(3), move || {
-            looked_at(stripes, Collect::Double)
+            looked_at(stripes)
         });
     }
 }
 
 #[test]
-fn single_collect_is_not_linearizable() {
-    let message = fails(|| looked_at(1, Collect::Once));
-    assert!(message.contains("never was"), "{message}");
-}
-
-#[test]
 fn concurrent_timestamps_are_unique() {
     explore("catalog: timestamps", 5, None, || {
-        let engine = sound(0, 1);
+        let engine = engine(0, 1);
         let other = routine(&engine, |engine| {
             [engine.next_timestamp(), engine.next_timestamp()]
         });

@@ -15,33 +15,16 @@ use std::num::NonZeroU64;
 
 use loom::thread::{self, JoinHandle};
 
-use shell::{SharedEngine, stripes};
-use strategy::Strategies;
+use shell::SharedEngine;
 
-const CORE: Strategies = Strategies::CORRECT;
-const SHELL: stripes::Strategies = stripes::Strategies::CORRECT;
-
-/// Returns an empty level 1 engine with these strategies.
-fn engine(
-    threshold: u64,
-    stripes: usize,
-    strategies: Strategies,
-    how: stripes::Strategies,
-) -> SharedEngine {
-    let settings = Settings {
-        strategies,
-        ..Settings::strict(Level::One)
-    };
+/// Returns an empty level 1 engine.
+fn engine(threshold: u64, stripes: usize) -> SharedEngine {
     let options = EngineOptions {
         split_threshold: NonZeroU64::new(threshold),
         stripes,
         ..EngineOptions::default()
     };
-    SharedEngine::with_defects(settings, options, how)
-}
-
-fn sound(threshold: u64, stripes: usize) -> SharedEngine {
-    engine(threshold, stripes, CORE, SHELL)
+    SharedEngine::new(Settings::strict(Level::One), options)
 }
 
 /// Installs a table of one route whose id and group equal `version`.

@@ -2,15 +2,12 @@
 
 use loom::sync::atomic::{AtomicBool, Ordering};
 
-use crate::explore::{both_ways, explore, fails, reach};
+use crate::explore::{both_ways, explore, reach};
 use crate::process::own_process;
 use crate::sync::Arc;
 
 use super::shell::SharedEngine;
-use super::strategy::Recheck;
-use super::{
-    CORE, Error, SHELL, Strategies, accesses, engine, install, joined, loads, routine, sound,
-};
+use super::{Error, accesses, engine, install, joined, loads, routine};
 
 /// Looks up a key, asserts that the result is not torn, and returns its table's version.
 fn looked_up(engine: &SharedEngine) -> u64 {
@@ -24,7 +21,7 @@ fn looked_up(engine: &SharedEngine) -> u64 {
 /// Runs a reader, an accessor that makes the route hot, and a snapshot concurrently. Returns whether the split followed
 /// the snapshot.
 fn all_at_once() -> bool {
-    let engine = sound(2, 2);
+    let engine = engine(2, 2);
     install(&engine, 1, None).expect("it is the first");
     let reader = routine(&engine, |engine| {
         [looked_up(engine), looked_up(engine), engine.version()]
@@ -53,9 +50,8 @@ fn concurrent_lookups_accesses_and_snapshot_stay_consistent() {
 }
 
 /// Installs two tables concurrently. Returns whether the older one was installed.
-fn two_snapshots(recheck: Recheck) -> bool {
-    let strategies = Strategies { recheck, ..CORE };
-    let engine = engine(0, 1, strategies, SHELL);
+fn two_snapshots() -> bool {
+    let engine = engine(0, 1);
     install(&engine, 1, None).expect("it is the first");
     let other = routine(&engine, |engine| install(engine, 2, None));
     let newer = install(&engine, 3, None);
@@ -75,22 +71,14 @@ fn two_snapshots(recheck: Recheck) -> bool {
 
 #[test]
 fn highest_of_two_concurrent_snapshots_wins() {
-    both_ways("catalog: two snapshots", 200, None, || {
-        two_snapshots(Recheck::Taken)
-    });
-}
-
-#[test]
-fn skipped_version_recheck_lowers_the_version() {
-    let message = fails(|| two_snapshots(Recheck::Skipped));
-    assert!(message.contains("the version fell"), "{message}");
+    both_ways("catalog: two snapshots", 200, None, two_snapshots);
 }
 
 /// Runs two writers and a reader, which must see all three tables in some interleaving.
 #[test]
 fn reader_versions_are_monotonic_under_two_snapshots() {
     reach("catalog: reader of snapshots", 4_500, Some(3), || {
-        let engine = sound(0, 1);
+        let engine = engine(0, 1);
         install(&engine, 1, None).expect("it is the first");
         let writers =
             [2, 3].map(|version| routine(&engine, move |engine| install(engine, version, None)));
@@ -106,7 +94,7 @@ fn reader_versions_are_monotonic_under_two_snapshots() {
 #[test]
 fn caching_reader_sees_the_new_table() {
     both_ways("catalog: kept table", 300, None, || {
-        let engine = sound(0, 1);
+        let engine = engine(0, 1);
         install(&engine, 1, None).expect("it is the first");
         let mut reader = engine.reader();
         let writer = routine(&engine, |engine| install(engine, 2, None));
@@ -131,7 +119,7 @@ fn caching_reader_sees_the_new_table() {
 #[test]
 fn notified_thread_sees_the_new_table() {
     both_ways("catalog: told", 79, None, || {
-        let engine = sound(0, 1);
+        let engine = engine(0, 1);
         install(&engine, 1, None).expect("it is the first");
         let told = Arc::new(AtomicBool::new(false));
         let tell = Arc::clone(&told);
@@ -151,7 +139,7 @@ fn notified_thread_sees_the_new_table() {
 #[test]
 fn accesses_to_an_old_table_do_not_split_the_new_one() {
     explore("catalog: access and snapshot", 57, None, || {
-        let engine = sound(2, 1);
+        let engine = engine(2, 1);
         install(&engine, 1, None).expect("it is the first");
         let mut accessor = engine.accessor();
         accessor.record(b"b");

@@ -3,17 +3,12 @@
 use crate::explore::{both_ways, explore, fails};
 use crate::sync::without_fences;
 
-use super::strategy::SecondLook;
-use super::{CORE, SHELL, Strategies, accesses, engine, install, joined, loads, sound};
+use super::{accesses, engine, install, joined, loads};
 
 /// Lets `threads` threads record one access each to one route. Returns the final number of routes and their total load.
-fn accessors(threads: usize, threshold: u64, second_look: SecondLook) -> (usize, u64) {
-    let strategies = Strategies {
-        second_look,
-        ..CORE
-    };
+fn accessors(threads: usize, threshold: u64) -> (usize, u64) {
     // One thread has no stripe of its own.
-    let engine = engine(threshold, threads - 1, strategies, SHELL);
+    let engine = engine(threshold, threads - 1);
     install(&engine, 1, Some("c")).expect("it is the first");
     let mut mine = engine.accessor();
     let others: Vec<_> = (1..threads).map(|_| accesses(&engine, b"bb", 1)).collect();
@@ -26,7 +21,7 @@ fn accessors(threads: usize, threshold: u64, second_look: SecondLook) -> (usize,
 #[test]
 fn two_accessors_crossing_the_threshold_split_once() {
     explore("catalog: two accessors", 139, None, || {
-        assert_eq!(accessors(2, 2, SecondLook::Taken), (2, 0));
+        assert_eq!(accessors(2, 2), (2, 0));
     });
 }
 
@@ -34,7 +29,7 @@ fn two_accessors_crossing_the_threshold_split_once() {
 #[test]
 fn three_accessors_crossing_the_threshold_split_once() {
     both_ways("catalog: three accessors", 7_500, Some(3), || {
-        let (routes, load) = accessors(3, 2, SecondLook::Taken);
+        let (routes, load) = accessors(3, 2);
         assert_eq!(routes, 2, "one split for each crossing");
         assert!(load <= 1, "{load}");
         load == 1
@@ -45,7 +40,7 @@ fn three_accessors_crossing_the_threshold_split_once() {
 #[test]
 fn each_threshold_crossing_splits_once() {
     both_ways("catalog: two crossings", 500, None, || {
-        let (routes, load) = accessors(2, 1, SecondLook::Taken);
+        let (routes, load) = accessors(2, 1);
         assert!(
             load == 0 && (2..=3).contains(&routes),
             "{routes} with {load}"
@@ -55,15 +50,9 @@ fn each_threshold_crossing_splits_once() {
 }
 
 #[test]
-fn skipped_recheck_splits_twice_for_one_crossing() {
-    let message = fails(|| assert_eq!(accessors(2, 2, SecondLook::Skipped), (2, 0), "split twice"));
-    assert!(message.contains("split twice"), "{message}");
-}
-
-#[test]
 fn weak_ordering_misses_a_threshold_crossing() {
     let message = fails(|| {
-        without_fences(|| assert_eq!(accessors(2, 2, SecondLook::Taken), (2, 0), "missed"));
+        without_fences(|| assert_eq!(accessors(2, 2), (2, 0), "missed"));
     });
     assert!(
         message.contains("missed") && message.contains("(1, 2)"),
@@ -75,7 +64,7 @@ fn weak_ordering_misses_a_threshold_crossing() {
 #[test]
 fn split_loses_no_accesses_of_a_neighbouring_route() {
     both_ways("catalog: neighbour", 2_000, None, || {
-        let engine = sound(3, 2);
+        let engine = engine(3, 2);
         install(&engine, 1, Some("c")).expect("it is the first");
         engine.update_route("m".into(), None, 9);
         let mut mine = engine.accessor();

@@ -4,7 +4,6 @@ use bytes::Bytes;
 use common::assert_distinct;
 use concord_systems::catalog::codec::encode_route;
 use concord_systems::catalog::durable::{self, Adopting, Split, Step};
-use concord_systems::catalog::store::faulty::lose_watermark;
 use concord_systems::catalog::store::summary::TableInfo;
 use concord_systems::catalog::store::{CommitAt, Memory, Mutation};
 use concord_systems::catalog::task::Returned;
@@ -168,8 +167,6 @@ fn summary_is_unavailable_for_compacted_or_earlier_tables() {
     assert!(info(&store).is_some());
     let compacted = store.table_info(Level::One, split_at, None);
     assert!(matches!(compacted, Err(Error::ReadTsCompacted { .. })));
-    lose_watermark(&mut store, u64::MAX);
-    assert!(info(&store).is_none());
 }
 
 #[test]

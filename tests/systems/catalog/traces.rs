@@ -1,15 +1,12 @@
-//! Hand-written and random traces that test the result of each operation (spec 15).
+//! Hand-written and recorded traces that test the result of each operation (spec 15).
 
 mod codes;
 mod defects;
 mod forms;
 mod hazards;
 mod limits;
-mod mutants;
 mod nodes;
-mod oracle;
-mod random;
-mod recorder;
+mod recorded;
 mod scenario;
 
 use std::io::Cursor;
@@ -21,8 +18,6 @@ use concord_systems::replay::Replayed;
 use serde_json::Value;
 
 const SAMPLE: &str = include_str!("../../catalog/traces/catalog-sample.jsonl");
-
-const MAX: u64 = u64::MAX;
 
 fn run(trace: &str) -> Replayed {
     replay(Cursor::new(trace)).expect("reading from memory does not fail")

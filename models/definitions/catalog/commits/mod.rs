@@ -6,7 +6,6 @@ mod properties;
 
 use bytes::Bytes;
 use concord_systems::catalog::delta::Delta;
-use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Engine, EngineOptions, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
@@ -18,11 +17,11 @@ use crate::registry::Precompiled;
 use crate::violation::{braced, violates};
 
 use oracle::{KEYS, Moves, group_in};
-use properties::{correct, properties, variants};
+use properties::{correct, properties};
 
 /// Returns the model `catalog/commits`.
 pub fn model() -> Precompiled<impl Checkable> {
-    documented_model("catalog/commits", correct, properties, variants())
+    documented_model("catalog/commits", correct, properties, Vec::new())
 }
 
 /// The names of the nodes. Each checks commits against its own engine.
@@ -97,10 +96,10 @@ struct Note {
     history_wrong: bool,
     /// A node's history ring shows that a key used to belong to another group.
     recalled: bool,
-    /// A node's lookup and its commit guard disagree on a key's group.
+    /// A node committed a key that it routes to another group.
     routed_elsewhere: bool,
-    /// A node routes a key to the group that it moved to.
-    routed_to_new: bool,
+    /// The guard refused a key only because a registration has given it to another group.
+    refused_as_registered: bool,
 }
 
 /// An action of the commit guard model. Nodes, transactions and keys are given by index.
@@ -121,7 +120,7 @@ enum Action {
     Restart(u8),
     /// Registers a route directly with a node's engine, bypassing the catalog.
     Register(u8),
-    /// Queries a node's history ring and the owner of each key.
+    /// Queries a node's history ring.
     Ask(u8),
 }
 
@@ -176,8 +175,7 @@ impl Commits {
     fn restart(&self, process: &mut Process, node: u8) -> Option<()> {
         process.restarts = process.restarts.checked_sub(1)?;
         let version = process.moves.version();
-        let mut engine =
-            Engine::new(self.settings, EngineOptions::default()).with_fixes(Fixes::NONE);
+        let mut engine = Engine::new(self.settings, EngineOptions::default());
         engine
             .apply_snapshot(version, &table(&process.moves, version))
             .ok()?;
@@ -219,19 +217,6 @@ impl Commits {
                 process.note.recalled |= group != process.moves.group(engine.version(), place);
             }
         }
-        for key in KEYS {
-            let routed = engine.lookup(key).map(|route| route.group);
-            let judged = engine.owner_at(engine.version(), key);
-            process.note.routed_elsewhere |= violates!(
-                "judged_as_routed",
-                judged.is_some_and(|judged| judged != routed),
-                "{name} routes key {} to {}, but its commit guard assigns it to {}",
-                display::key(key),
-                display::group(routed),
-                display::group(judged.flatten())
-            );
-            process.note.routed_to_new |= routed == Some(2);
-        }
     }
 }
 
@@ -270,6 +255,8 @@ fn commit(process: &mut Process, transaction: u8, node: u8) -> Option<()> {
     let judged = observed.filter(|_| group != 0);
     let at_observed = judged.is_some_and(is_foreign);
     let at_current = judged.is_some() && is_foreign(engine.version());
+    let is_routed_away = |key: &&[u8]| group_in(engine.routes(), key) != Some(group);
+    let at_live = judged.is_some() && keys.iter().any(is_routed_away);
     let is_known = judged.is_some_and(|version| had & 1 << version != 0);
     let outcome = || {
         let owners = |version| {
@@ -300,6 +287,13 @@ fn commit(process: &mut Process, transaction: u8, node: u8) -> Option<()> {
         Ok(()) => {
             note.foreign_at_observed = violates!("composed_1", at_observed, "{}", outcome());
             note.foreign_at_current = violates!("composed_1a", at_current, "{}", outcome());
+            note.routed_elsewhere = violates!(
+                "judged_as_routed",
+                at_live,
+                "{}, but it routes by {}",
+                outcome(),
+                display::engine_table(engine.routes())
+            );
             note.committed_later = judged.is_some_and(|observed| observed < engine.version());
             note.unpinned_committed = observed.is_none();
             note.ungrouped_committed = group == 0;
@@ -307,7 +301,8 @@ fn commit(process: &mut Process, transaction: u8, node: u8) -> Option<()> {
         Err(Error::Composed1Violation { .. }) => {
             note.refused_at_observed = at_observed;
             note.refused_at_current = at_current && !at_observed;
-            note.refused_wrongly = refused_wrongly(!at_observed && !at_current);
+            note.refused_as_registered = at_live && !at_observed && !at_current;
+            note.refused_wrongly = refused_wrongly(!at_observed && !at_current && !at_live);
         }
         Err(Error::Composed1VersionGcd { .. }) => {
             note.refused_forgotten = true;
@@ -370,8 +365,7 @@ impl Model for Commits {
                     default_route: true,
                     ..EngineOptions::default()
                 },
-            )
-            .with_fixes(Fixes::NONE),
+            ),
             had: 1,
         };
         vec![Process {

@@ -1,24 +1,17 @@
-//! Properties and variants of the commit guard and the history ring.
+//! Properties of the commit guard and the history ring.
 
-use concord_systems::catalog::strategy::{DeltaBase, Guard, Ring};
 use concord_systems::catalog::{Level, Settings};
 
 use crate::catalog::display;
-use crate::checker::{self, Assumption, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
+use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
 use crate::predicates::{flagged, requested};
 use crate::readable;
-use crate::registry::{Budget, Status, VariantOf};
+use crate::registry::Budget;
 use crate::violation::{always, braced};
 
 use super::{Action, Commits, KEYS, KINDS, NODES, Process, table};
 
 type Claim = crate::checker::Claim<Commits>;
-
-const NO_REGISTRATION: Assumption<Commits> =
-    Assumption::<Commits>::always_step("no route is registered manually", |_, _, action, _| {
-        !matches!(action, Action::Register(_))
-    })
-    .broken_by(&["registrations"]);
 
 pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
     vec![
@@ -51,21 +44,16 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
             )
             .witness("recalled"),
         always!("deltas_accepted", |_, process| !process.note.delta_refused)
-            .stated(
-                "A node accepts the delta that directly follows its version. Assumes that no \
-                 route is registered manually.",
-            )
-            .assumes(NO_REGISTRATION)
+            .stated("A node accepts the delta that follows its version, also after a registration.")
             .witness("caught_up"),
         always!("judged_as_routed", |_, process| {
             !process.note.routed_elsewhere
         })
         .stated(
-            "A node's commit guard and its route lookup agree on the owner of every key. Assumes \
-             that no route is registered manually.",
+            "If a transaction with a pinned catalog version commits, the committing node routes \
+             each of its keys to its group, also after a registration.",
         )
-        .assumes(NO_REGISTRATION)
-        .witness("routed_to_new"),
+        .witness("refused_as_registered"),
         flagged!(note.refused_at_observed).stated(
             "A commit was refused because a key belonged to another group at the transaction's \
              version.",
@@ -88,7 +76,8 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
             .stated("A node that was more than one version behind applied the next delta."),
         flagged!(note.recalled)
             .stated("A node's history ring shows that a key used to belong to another group."),
-        flagged!(note.routed_to_new).stated("A node routes a key to the group to which it moved."),
+        flagged!(note.refused_as_registered)
+            .stated("A commit was refused because a registration gave a key to another group."),
     ]
 }
 
@@ -120,10 +109,6 @@ impl Checkable for Commits {
             ("registrations", self.registrations, &["register"]),
             ("restarts", self.restarts, &["restart"]),
         ])
-    }
-
-    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
-        vec![crate::catalog::REVISION_ONE.to_owned()]
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {
@@ -158,7 +143,7 @@ impl Checkable for Commits {
             Action::Deliver(at, version) => format!("deliver delta {version} to {}", node(at)),
             Action::Restart(at) => format!("restart {} from a snapshot", node(at)),
             Action::Register(at) => format!("register [{},∞) on {}", key(&1), node(at)),
-            Action::Ask(at) => format!("query the history ring and routes of {}", node(at)),
+            Action::Ask(at) => format!("query the history ring of {}", node(at)),
         }
     }
 
@@ -231,55 +216,14 @@ impl Checkable for Commits {
 /// Returns the model without seeded bugs.
 pub(super) fn correct(budget: Budget) -> Commits {
     let (moves, transactions) = match budget {
-        Budget::Quick => (3, 1),
-        Budget::Full => (3, 2),
+        Budget::Quick => (2, 1),
+        Budget::Full => (3, 1),
     };
     Commits {
         settings: Settings::strict(Level::Two),
         moves,
         transactions,
         restarts: 1,
-        registrations: 0,
+        registrations: 1,
     }
-}
-
-type Variant = VariantOf<Commits>;
-
-pub(super) fn variants() -> Vec<Variant> {
-    use Status::Present;
-    vec![
-        Variant::upstream(
-            "routes_registered",
-            &["H19", "H22"],
-            &["deltas_accepted", "judged_as_routed"],
-            Present,
-            "Routes are registered manually with an engine. They are missing from the history \
-             ring, and permanently conflict with later deltas.",
-            |model| model.registrations = 1,
-        ),
-        Variant::mutant(
-            "guard_by_observed",
-            &["composed_1a"],
-            "The commit guard checks key ownership only at the transaction's version.",
-            |model| model.settings.strategies.guard = Guard::Observed,
-        ),
-        Variant::mutant(
-            "guard_by_current",
-            &["composed_1"],
-            "The commit guard checks key ownership only at the node's current version.",
-            |model| model.settings.strategies.guard = Guard::Current,
-        ),
-        Variant::mutant(
-            "ring_of_replaced",
-            &["history_matches", "refusals_justified"],
-            "The history ring stores the previous table under each new version.",
-            |model| model.settings.strategies.ring = Ring::Replaced,
-        ),
-        Variant::mutant(
-            "delta_base_unchecked",
-            &["history_matches"],
-            "An engine applies a delta without checking its base version.",
-            |model| model.settings.strategies.delta_base = DeltaBase::Unchecked,
-        ),
-    ]
 }

@@ -3,13 +3,11 @@
 
 pub(super) mod oracle;
 mod properties;
-pub mod registrations;
 
 use std::num::NonZeroU64;
 
 use bytes::Bytes;
 use concord_systems::catalog::engine::{EngineRoute, Prepared};
-use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Engine, EngineOptions, Error, Route, RouteState, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
@@ -31,9 +29,7 @@ pub fn model() -> Precompiled<impl Checkable> {
 const KEYS: [&[u8]; 3] = [b"a", b"b", b"c"];
 
 /// Keys at and next to every possible route boundary.
-const PROBES: [&[u8]; 9] = [
-    b"", b"a", b"a\0", b"a\0\0", b"b", b"b\0", b"c", b"c\0", b"z",
-];
+const PROBES: [&[u8]; 8] = [b"", b"a", b"a\0", b"b", b"b\0", b"c", b"c\0", b"z"];
 
 /// The number of accesses at which a route becomes hot and is split.
 const THRESHOLD: u64 = 2;
@@ -84,6 +80,8 @@ struct Engines {
     appliers: usize,
     registrations: u8,
     tables: Vec<Vec<Route>>,
+    /// Whether the driver makes the halves of a hot route active, which is a seeded bug.
+    activates_halves: bool,
 }
 
 /// The model's state: the engine, its unfinished operations and the history variables.
@@ -102,6 +100,8 @@ struct Process {
     hot: u8,
     /// The highest version that the engine has had.
     highest: u64,
+    /// Whether a route was registered since the last snapshot.
+    is_registered: bool,
     note: Note,
 }
 
@@ -124,8 +124,12 @@ struct Note {
     fenced_split: bool,
     /// The load of a hot route that could not be split was reset.
     split_refused: bool,
-    /// A child of a hotspot split was split again, and the accessed key is again in the right child.
-    hot_key_stayed: bool,
+    /// A route was split at another key than the accessed one.
+    split_elsewhere: bool,
+    /// A registration gave a key the wrong owner.
+    update_spread: bool,
+    /// A registration left a part of a route outside its range.
+    route_cut: bool,
     /// A split discarded accesses that were counted after the one that made the route hot.
     accesses_lost: bool,
     /// The second phase of an access found its route already split.
@@ -160,16 +164,10 @@ impl Engines {
         process.note = Note::default();
         match action {
             Action::Begin(key) => self.begin(process, key),
-            Action::Finish(at) => finish(process, at.into()),
+            Action::Finish(at) => self.finish(process, at.into()),
             Action::Prepare(version) => self.prepare(process, version.into()),
             Action::Install(at) => install(process, at.into()),
-            Action::Register(range) => {
-                process.registrations = process.registrations.checked_sub(1)?;
-                let (start, end) = RANGES.get(usize::from(range))?;
-                let [start, end] = [start, end].map(|key| Bytes::from_static(key));
-                process.engine.update_route(start, Some(end), 3);
-                Some(())
-            }
+            Action::Register(range) => register(process, range.into()),
         }
     }
 
@@ -189,6 +187,69 @@ impl Engines {
             let version = process.engine.version();
             process.waiting.push(Waiting { key, version });
             process.waiting.sort_unstable();
+        }
+        Some(())
+    }
+
+    fn finish(&self, process: &mut Process, at: usize) -> Option<()> {
+        let waiting = *process.waiting.get(at)?;
+        process.waiting.remove(at);
+        let key = KEYS.get(usize::from(waiting.key))?;
+        let before = process.engine.clone();
+        let has_split = process.engine.access_finish(key);
+        if has_split && self.activates_halves {
+            let EngineRoute {
+                start, end, group, ..
+            } = before.lookup(key)?.clone();
+            let middle = Bytes::from_static(key);
+            process
+                .engine
+                .update_route(start, Some(middle.clone()), group);
+            process.engine.update_route(middle, end, group);
+        }
+        let (was, is) = (before.routes(), process.engine.routes());
+        let Some(found) = oracle::owner(was, key) else {
+            return Some(());
+        };
+        let is_hot = found.load >= THRESHOLD;
+        let is_same_table = waiting.version == before.version();
+        process.note = Note {
+            split_twice: violates!(
+                "no_double_split",
+                has_split && process.hot == 0,
+                "an access splits {}, whose load {} is below the threshold {THRESHOLD}",
+                display::range(&found.start, found.end.as_deref()),
+                found.load
+            ),
+            coverage_changed: PROBES.iter().any(|probe| {
+                violates!(
+                    "split_preserves_coverage",
+                    owned(was, probe) != owned(is, probe),
+                    "a split moves key {} from {} to {}",
+                    display::key(probe),
+                    display::owner(owned(was, probe)),
+                    display::owner(owned(is, probe))
+                )
+            }),
+            fenced_split: has_split && found.state != RouteState::Active,
+            split_refused: is_hot && !has_split,
+            split_elsewhere: violates!(
+                "split_divides_load",
+                has_split && is.iter().all(|route| route.start != key),
+                "an access to key {} splits its route elsewhere: {}",
+                display::key(key),
+                display::engine_table(is)
+            ),
+            accesses_lost: has_split && found.load > THRESHOLD,
+            found_split: !is_hot && is_same_table,
+            split_later_table: has_split && !is_same_table,
+            ..Note::default()
+        };
+        if is_hot {
+            process.counted = process.counted.saturating_sub(found.load);
+        }
+        if is_hot || has_split {
+            process.hot = process.hot.saturating_sub(1);
         }
         Some(())
     }
@@ -219,52 +280,41 @@ impl Engines {
     }
 }
 
-fn finish(process: &mut Process, at: usize) -> Option<()> {
-    let waiting = *process.waiting.get(at)?;
-    process.waiting.remove(at);
-    let key = KEYS.get(usize::from(waiting.key))?;
-    let before = process.engine.clone();
-    let has_split = process.engine.access_finish(key);
-    let (was, is) = (before.routes(), process.engine.routes());
-    let Some(found) = oracle::owner(was, key) else {
-        return Some(());
-    };
-    let is_hot = found.load >= THRESHOLD;
-    let is_same_table = waiting.version == before.version();
-    process.note = Note {
-        split_twice: violates!(
-            "no_double_split",
-            has_split && process.hot == 0,
-            "an access splits {}, whose load {} is below the threshold {THRESHOLD}",
-            display::range(&found.start, found.end.as_deref()),
-            found.load
-        ),
-        coverage_changed: PROBES.iter().any(|probe| {
-            violates!(
-                "split_preserves_coverage",
-                owned(was, probe) != owned(is, probe),
-                "a split moves key {} from {} to {}",
-                display::key(probe),
-                display::owner(owned(was, probe)),
-                display::owner(owned(is, probe))
-            )
-        }),
-        fenced_split: has_split && found.state != RouteState::Active,
-        split_refused: is_hot && !has_split,
-        hot_key_stayed: has_split
-            && found.id == 0
-            && oracle::owner(is, key).is_some_and(|half| half.start > found.start),
-        accesses_lost: has_split && found.load > THRESHOLD,
-        found_split: !is_hot && is_same_table,
-        split_later_table: has_split && !is_same_table,
-        ..Note::default()
-    };
-    if is_hot {
-        process.counted = process.counted.saturating_sub(found.load);
+fn register(process: &mut Process, range: usize) -> Option<()> {
+    const GROUP: u64 = 3;
+    process.registrations = process.registrations.checked_sub(1)?;
+    process.is_registered = true;
+    let &(start, end) = RANGES.get(range)?;
+    let was = process.engine.routes().to_vec();
+    process
+        .engine
+        .update_route(start.into(), Some(end.into()), GROUP);
+
+    // The routes that the range overlaps lose their loads.
+    for route in &was {
+        if route.start < end && oracle::contains(b"", route.end.as_deref(), start) {
+            process.counted = process.counted.saturating_sub(route.load);
+            process.hot = process.hot.saturating_sub((route.load >= THRESHOLD).into());
+            process.note.route_cut |= route.start < start;
+        }
     }
-    if is_hot || has_split {
-        process.hot = process.hot.saturating_sub(1);
-    }
+    process.note.update_spread = PROBES.iter().any(|key| {
+        let actual = owned(process.engine.routes(), key);
+        let expected = if oracle::contains(start, Some(end), key) {
+            Some((GROUP, RouteState::Active))
+        } else {
+            owned(&was, key)
+        };
+        violates!(
+            "update_is_local",
+            actual != expected,
+            "after the registration of {}, key {} belongs to {} instead of {}",
+            display::range(start, Some(end)),
+            display::key(key),
+            display::owner(actual),
+            display::owner(expected)
+        )
+    });
     Some(())
 }
 
@@ -281,7 +331,8 @@ fn install(process: &mut Process, at: usize) -> Option<()> {
     process.note.late_install_refused = installed.is_err();
     if process.engine.version() != before.version() {
         let mut routes = before.routes().iter();
-        process.note.halves_vanished = routes.any(|route| route.id == 0);
+        process.note.halves_vanished = !process.is_registered && routes.any(|route| route.id == 0);
+        process.is_registered = false;
         process.counted = 0;
         process.hot = 0;
     }
@@ -301,8 +352,7 @@ impl Model for Engines {
                     split_threshold: NonZeroU64::new(THRESHOLD),
                     ..EngineOptions::default()
                 },
-            )
-            .with_fixes(Fixes::NONE),
+            ),
             waiting: Vec::new(),
             prepared: Vec::new(),
             accesses: self.accesses,
@@ -310,6 +360,7 @@ impl Model for Engines {
             counted: 0,
             hot: 0,
             highest: 0,
+            is_registered: false,
             note: Note::default(),
         }]
     }

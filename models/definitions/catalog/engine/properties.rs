@@ -1,12 +1,9 @@
 //! Properties and variants of a single engine.
 
-use concord_systems::catalog::strategy::{
-    HalfLoads, Halves, Overlapping, Recheck, SecondLook, Stale,
-};
 use concord_systems::catalog::{Level, Settings};
 
 use crate::catalog::display;
-use crate::checker::{self, Assumption, Bound, Bounds, Checkable, Stated};
+use crate::checker::{self, Bound, Bounds, Checkable, Stated};
 use crate::predicates::{flagged, requested};
 use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
@@ -15,12 +12,6 @@ use crate::violation::{always, holds};
 use super::{Action, Engines, KEYS, PROBES, Process, RANGES, THRESHOLD, oracle, tables};
 
 type Claim = crate::checker::Claim<Engines>;
-
-const NO_REGISTRATION: Assumption<Engines> =
-    Assumption::<Engines>::always_step("no route is registered manually", |_, _, action, _| {
-        !matches!(action, Action::Register(_))
-    })
-    .broken_by(&["registrations"]);
 
 pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
     vec![
@@ -36,7 +27,7 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
         })
         .stated(
             "The routes' loads sum to the number of routed accesses since the last snapshot, \
-             minus the loads that were reset by a split or a failed split.",
+             minus the loads that were reset by a split, a failed split or a registration.",
         )
         .witness("accesses_lost"),
         always!("no_double_split", |_, process| !process.note.split_twice)
@@ -51,11 +42,17 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             PROBES.iter().all(|key| has_single_owner(process, key))
         })
         .stated(
-            "At most one route contains each key, and lookups and range queries both return it. \
-             Assumes that no route is registered manually.",
+            "At most one route contains each key, and lookups and range queries both return it.",
         )
-        .assumes(NO_REGISTRATION)
-        .witness("hot_key_stayed"),
+        .witness("route_cut"),
+        always!("update_is_local", |_, process| !process.note.update_spread)
+            .stated("A registration gives its range to its group, and leaves all other keys alone.")
+            .witness("route_cut"),
+        always!("split_divides_load", |_, process| !process
+            .note
+            .split_elsewhere)
+        .stated("A hot route is split at the accessed key.")
+        .witness("fenced_split"),
         always!("table_disjoint_ordered", |_, process| {
             holds!(
                 oracle::is_disjoint_and_ordered(process.engine.routes()),
@@ -63,11 +60,7 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
                 display::view(&process.engine)
             )
         })
-        .stated(
-            "An engine's routes are sorted and disjoint, if only snapshots and hotspot splits \
-             change them.",
-        )
-        .assumes(NO_REGISTRATION)
+        .stated("An engine's routes are sorted and disjoint.")
         .witness("overlap_refused"),
         always!("engine_version_monotone", |_, process| {
             holds!(
@@ -82,9 +75,8 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
         always!("engine_mirrors_snapshot", mirrors)
             .stated(
                 "An engine gives every key the same group and state as the snapshot of the \
-                 engine's version. Assumes that no route is registered manually.",
+                 engine's version, unless a route was registered since.",
             )
-            .assumes(NO_REGISTRATION)
             .witness("halves_vanished"),
         flagged!(note.accesses_lost)
             .stated("A split discarded accesses that were counted after the route became hot."),
@@ -99,10 +91,7 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             "A snapshot replaced the table between the two phases of an access, which then split \
              a hot route of the new table.",
         ),
-        flagged!(note.hot_key_stayed).stated(
-            "A child of a hotspot split was split again, and the accessed key is again in the \
-             right child.",
-        ),
+        flagged!(note.route_cut).stated("A registration replaced only a part of a route."),
         flagged!(note.halves_vanished)
             .stated("A snapshot replaced a table in which routes had been split."),
         flagged!(note.overlap_refused).stated("A snapshot with overlapping routes was refused."),
@@ -134,7 +123,8 @@ fn has_single_owner(process: &Process, key: &[u8]) -> bool {
 
 /// Returns whether every key has the owner given by the table of the engine's version.
 fn mirrors(model: &Engines, process: &Process) -> bool {
-    let Some(table) = model.table(process.engine.version()) else {
+    let table = model.table(process.engine.version());
+    let Some(table) = table.filter(|_| !process.is_registered) else {
         return true;
     };
     PROBES.iter().all(|key| {
@@ -175,10 +165,6 @@ impl Checkable for Engines {
 
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
         requested(&[("registrations", self.registrations, &["register"])])
-    }
-
-    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
-        vec![crate::catalog::REVISION_ONE.to_owned()]
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {
@@ -241,72 +227,29 @@ impl Checkable for Engines {
 /// Returns the model without seeded bugs.
 pub(super) fn correct(budget: Budget) -> Engines {
     let accesses = match budget {
-        Budget::Quick => 7,
-        Budget::Full => 11,
+        Budget::Quick => 5,
+        Budget::Full => 9,
     };
     Engines {
         settings: Settings::strict(Level::One),
         accesses,
         accessors: 3,
         appliers: 2,
-        registrations: 0,
+        registrations: 1,
         tables: tables(),
+        activates_halves: false,
     }
 }
 
 type Variant = VariantOf<Engines>;
 
 pub(super) fn variants() -> Vec<Variant> {
-    use Status::{Fixed, Present};
-    vec![
-        Variant::upstream(
-            "active_halves",
-            &["D8"],
-            &["split_preserves_coverage", "engine_mirrors_snapshot"],
-            Fixed,
-            "Both children of a hotspot split are active, regardless of the parent's state.",
-            |model| model.settings.strategies.halves = Halves::Active,
-        ),
-        Variant::upstream(
-            "routes_registered",
-            &["H1"],
-            &["single_owner", "table_disjoint_ordered"],
-            Present,
-            "Routes are registered manually with an engine. A narrow route hides a wider one from \
-             lookups, but not from range queries.",
-            |model| model.registrations = 2,
-        ),
-        Variant::mutant(
-            "no_second_look",
-            &["no_double_split"],
-            "The second phase of an access splits the route without checking that it is still \
-             hot.",
-            |model| model.settings.strategies.second_look = SecondLook::Skipped,
-        ),
-        Variant::mutant(
-            "halves_keep_loads",
-            &["load_accounting"],
-            "Both children of a hotspot split inherit the parent's load.",
-            |model| model.settings.strategies.half_loads = HalfLoads::Kept,
-        ),
-        Variant::mutant(
-            "overlap_installed",
-            &["table_disjoint_ordered", "single_owner"],
-            "A snapshot with overlapping routes is installed.",
-            |model| model.settings.strategies.overlapping = Overlapping::Installed,
-        ),
-        Variant::mutant(
-            "stale_installed",
-            &["engine_version_monotone"],
-            "An engine installs a snapshot that is older than its current table.",
-            |model| model.settings.strategies.stale = Stale::Installed,
-        ),
-        Variant::mutant(
-            "version_checked_once",
-            &["engine_version_monotone"],
-            "A snapshot's version is checked when it is validated, but not again when it is \
-             installed.",
-            |model| model.settings.strategies.recheck = Recheck::Skipped,
-        ),
-    ]
+    vec![Variant::upstream(
+        "active_halves",
+        &["D8"],
+        &["split_preserves_coverage", "engine_mirrors_snapshot"],
+        Status::Fixed,
+        "Both children of a hotspot split are active, regardless of the parent's state.",
+        |model| model.activates_halves = true,
+    )]
 }

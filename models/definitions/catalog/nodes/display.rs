@@ -8,6 +8,7 @@ use concord_systems::catalog::store::{KeyRange, Memory, Pair};
 use concord_systems::catalog::{Settings, Store as _, Task, codec, keys};
 use serde_json::Value;
 
+use super::driver_bug::PendingWrite;
 use super::history::{get, raw};
 use super::{BOOTSTRAP, CLIENTS, Cluster, Nodes, SYNC};
 use crate::catalog::display::{self, route, table};
@@ -21,16 +22,13 @@ pub(super) fn cluster(model: &Nodes, state: &Cluster) -> Value {
     let settings = state.core.settings();
     let nodes = (0..model.defaults.len() as u8).map(|node| {
         let value = state.core.node(node).map(|running| {
-            let tasks = running.tasks.iter().flat_map(|(id, at)| {
+            let tasks = running.tasks.iter().map(|(id, at)| {
                 let name = match *id {
                     BOOTSTRAP => "bootstrap".to_owned(),
                     SYNC => "sync".to_owned(),
                     _ => format!("client {}", id - CLIENTS),
                 };
-                [
-                    (format!("{name} commit"), commit_stage(at).into()),
-                    (name, task(at).into()),
-                ]
+                (name, task(at).into())
             });
             let engine = ("engine".to_owned(), display::engine(&running.engine));
             readable::parts(tasks.chain([engine]))
@@ -40,10 +38,18 @@ pub(super) fn cluster(model: &Nodes, state: &Cluster) -> Value {
             value.unwrap_or_else(|| "stopped".into()),
         )
     });
-    let clients = state.clients.iter().enumerate().map(|(client, progress)| {
-        let seen = progress.seen.as_deref().map(snapshot);
-        (format!("client {client} read"), seen.into())
-    });
+    let clients = state
+        .clients
+        .iter()
+        .enumerate()
+        .flat_map(|(client, progress)| {
+            let seen = progress.seen.as_deref().map(snapshot);
+            let pending = progress.pending.map(PendingWrite::text);
+            [
+                (format!("client {client} read"), seen.into()),
+                (format!("client {client} commit"), pending.into()),
+            ]
+        });
     let stores = [
         ("store", Some(state.core.store())),
         ("checkpoint", state.core.checkpoint()),
@@ -97,19 +103,6 @@ fn stage(task: &impl Debug) -> String {
         .replace("LateR", "late, r")
         .replace("UpToDate", "up to date at");
     spaced.replace("TakingO", "taking o").to_lowercase()
-}
-
-/// Returns the progress of a commit that a variant splits into several steps.
-fn commit_stage(task: &Task) -> Option<&'static str> {
-    let text = format!("{task:?}");
-    let stages = [
-        ("stage: Timed", "timestamp chosen"),
-        ("stage: Checked", "conflicts checked"),
-        ("stage: Announced", "timestamp announced"),
-    ];
-    stages
-        .into_iter()
-        .find_map(|(stage, words)| text.contains(stage).then_some(words))
 }
 
 /// Returns the newest value of each of the catalog's records.

@@ -1,6 +1,5 @@
 //! The models of nodes on one store: their nodes, workloads and properties.
 
-use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Admission, Level, Settings};
 
 use crate::check::Check;
@@ -23,29 +22,17 @@ pub fn models() -> Vec<Precompiled<impl Checkable>> {
         Precompiled::new(name, check, variants)
     };
     vec![
+        model("catalog/clean_up", clean_up, Vec::new()),
+        model("catalog/tables", tables, variants::tables()),
+        model("catalog/foreign_deltas", foreign_deltas, Vec::new()),
+        model("catalog/delta_rollbacks", delta_rollbacks, Vec::new()),
+        model("catalog/rollbacks", rollbacks, Vec::new()),
+        model("catalog/deltas", deltas, variants::deltas()),
         model("catalog/saves", saves, variants::saves()),
         model("catalog/histories", histories, variants::histories()),
-        model("catalog/tables", tables, variants::tables()),
-        model("catalog/permissive", permissive, variants::permissive()),
-        model("catalog/bootstraps", bootstraps, variants::bootstraps()),
-        model("catalog/deltas", deltas, variants::deltas()),
-        model("catalog/rollbacks", rollbacks, variants::rollbacks()),
-        model(
-            "catalog/delta_rollbacks",
-            delta_rollbacks,
-            variants::rollbacks(),
-        ),
-        model(
-            "catalog/foreign_writes",
-            foreign_writes,
-            variants::rollbacks(),
-        ),
-        model(
-            "catalog/foreign_deltas",
-            foreign_deltas,
-            variants::rollbacks(),
-        ),
-        model("catalog/clean_up", clean_up, variants::clean_up()),
+        model("catalog/bootstraps", bootstraps, Vec::new()),
+        model("catalog/foreign_writes", foreign_writes, Vec::new()),
+        model("catalog/permissive", permissive, Vec::new()),
     ]
 }
 
@@ -53,7 +40,6 @@ pub fn models() -> Vec<Precompiled<impl Checkable>> {
 pub fn observed() -> Precompiled<impl Observable<Reading = Catalog>> {
     let check = |_| {
         let mut model = nodes(2, Level::Two, &[]);
-        model.fixes = Fixes::ALL;
         model.clients = vec![
             client(0, &[Edit::Move("a", 2)]),
             client(1, &[Edit::Split("b")]),
@@ -68,7 +54,7 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Catalog>> {
 fn nodes(count: usize, level: Level, claimed: &'static [&'static str]) -> Nodes {
     Nodes {
         settings: Settings::strict(level),
-        fixes: Fixes::NONE,
+        bug: None,
         defaults: vec![true; count],
         watchers: vec![true; count],
         batch: 1,
@@ -85,7 +71,7 @@ fn nodes(count: usize, level: Level, claimed: &'static [&'static str]) -> Nodes 
     }
 }
 
-pub(super) fn client(node: u8, edits: &[Edit]) -> Client {
+fn client(node: u8, edits: &[Edit]) -> Client {
     let edits = edits.to_vec();
     Client { node, edits }
 }
@@ -209,7 +195,8 @@ const BOOTSTRAPS: &[&str] = &[
     "slower_bootstrap_adopts",
     "crash_within_a_save",
     "lost_against_another",
-    "empty_node_seeds",
+    "seed_has_routes",
+    "empty_node_waits",
 ];
 
 /// Returns the model `catalog/bootstraps`: nodes start on an empty store, one of them without a default route.
@@ -261,10 +248,10 @@ fn deltas(budget: Budget) -> Nodes {
 }
 
 const ROLLBACKS: &[&str] = &[
-    "engine_version_monotone",
-    "stale_lookup",
-    "saved_then_stale",
+    "engine_follows_store",
     "same_version_other_table",
+    "engine_went_back",
+    "catalog_lost",
 ];
 
 /// Returns the model `catalog/rollbacks`, whose store is rolled back as if restored from a backup.
@@ -278,16 +265,10 @@ fn rollbacks(budget: Budget) -> Nodes {
     model
 }
 
-const DELTA_ROLLBACKS: &[&str] = &[
-    "engine_version_monotone",
-    "stale_lookup",
-    "engine_ahead_of_the_catalog",
-];
-
+/// Returns the model `catalog/delta_rollbacks`: the workload of [`rollbacks`], with the delta log.
 fn delta_rollbacks(budget: Budget) -> Nodes {
     let mut model = rollbacks(budget);
     model.settings = Settings::strict(Level::Two);
-    model.claimed = DELTA_ROLLBACKS;
     model
 }
 
@@ -321,7 +302,8 @@ const FOREIGN_DELTAS: &[&str] = &[
     "engine_version_monotone",
     "stale_lookup",
     "older_reader_fails",
-    "drift_stays",
+    "engine_follows_store",
+    "same_version_other_table",
     "hole_in_the_log",
 ];
 
@@ -333,7 +315,7 @@ fn foreign_deltas(budget: Budget) -> Nodes {
         client(0, &[Edit::Fence("a")]),
         client(0, &[Edit::Split("b")]),
     ];
-    model.writes = vec![Write::Version(2)];
+    model.writes = vec![Write::Version(1)];
     model.registrations = 1;
     if budget == Budget::Full {
         model.crashes = 1;

@@ -52,6 +52,8 @@ pub(super) enum Wrong {
     Delta,
     /// A version in the delta log has no delta.
     DeltaGap,
+    /// A bootstrap saved a table without routes.
+    EmptySeed,
 }
 
 impl Wrong {
@@ -71,6 +73,7 @@ impl Wrong {
             Self::DurableSplit => "durable_split_succeeds",
             Self::Delta => "deltas_compose",
             Self::DeltaGap => "delta_log_contiguous",
+            Self::EmptySeed => "seed_has_routes",
             Self::Overlap => "table_disjoint_ordered",
         }
     }
@@ -108,8 +111,10 @@ pub(super) enum Met {
     FencedSplit,
     /// A node crashed between the steps of a save or split.
     CrashWithin,
-    /// A bootstrap saved its table, but then failed because its engine had a newer version (H7).
-    SavedThenStale,
+    /// An engine's version fell.
+    WentBack,
+    /// A bootstrap ended without a catalog.
+    LeftUnwritten,
     /// A split that is durable was reported as failed (H15).
     SplitFailed,
     /// Two syncs of one node in a row failed in the same way (H16).
@@ -261,6 +266,13 @@ impl History {
             display::table(base),
             before.version,
             display::table(old)
+        );
+        wrong!(
+            self,
+            EmptySeed,
+            intent.is_none() && new.is_empty(),
+            "a bootstrap saves version {} without routes",
+            after.version
         );
         if intent.is_some_and(|intent| intent.splits) {
             for key in PROBES {

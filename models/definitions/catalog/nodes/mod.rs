@@ -2,6 +2,7 @@
 //! bootstrap, sync or snapshot, a start, a crash, or a write from outside the catalog.
 
 mod display;
+mod driver_bug;
 mod families;
 mod history;
 mod oracle;
@@ -16,7 +17,6 @@ use std::sync::Arc;
 
 use concord_systems::catalog::durable::Snapshot;
 use concord_systems::catalog::machine::{Input, Node, Output, StateLayout as _, StoreCall};
-use concord_systems::catalog::strategy::{Fixes, Watermark};
 use concord_systems::catalog::task::Returned;
 use concord_systems::catalog::{Call, Error, RouteState, Settings, Store as _, Task};
 use serde::{Deserialize, Serialize};
@@ -29,6 +29,7 @@ use crate::predicates::{possible_kinds, requested};
 use crate::processes::{Part, Parts, Processes};
 use crate::rounds::Rounds;
 
+use driver_bug::{DriverBug, PendingWrite};
 use history::{History, Intent, Met, wrong};
 use oracle::{Op, Ret};
 use state::State;
@@ -40,7 +41,7 @@ pub use families::{models, observed};
 #[derive(Clone, Debug)]
 pub struct Nodes {
     settings: Settings,
-    fixes: Fixes,
+    bug: Option<DriverBug>,
     /// Whether each node starts with the default route.
     defaults: Vec<bool>,
     /// Whether each node has a watcher.
@@ -88,6 +89,8 @@ struct Progress {
     at: u8,
     /// The snapshot that the client read for the current edit.
     seen: Option<Arc<Snapshot>>,
+    /// The commit that a [`DriverBug`] has left half done.
+    pending: Option<PendingWrite>,
 }
 
 /// An action of the nodes model. Nodes, tasks and clients are given by index.
@@ -195,7 +198,7 @@ impl Nodes {
                 let write = *self.writes.get(usize::from(at))?;
                 *next.written += 1;
                 let ts = next.core.store().last_commit_ts().ok()?;
-                let call = write.call(ts, &self.settings);
+                let call = write.call(ts, next.history.last.version, &self.settings);
                 let within = |node: &Node| node.tasks.values().any(is_prepared);
                 let mut nodes =
                     (0..self.defaults.len() as u8).filter_map(|node| next.core.node(node));
@@ -279,14 +282,12 @@ impl Nodes {
         next.history.note_met(Met::CrashWithin, is_within);
         feed(next, Input::Crash { node });
         next.history.engine(node, None);
-        if self.settings.strategies.watermark == Watermark::BeforeWrite {
-            feed(next, Input::Store(StoreCall::LoseWatermark { to: 1 }));
-        }
         *next.failing &= !(1 << node);
         for (index, (spec, client)) in (0..).zip(self.clients.iter().zip(&mut next.clients)) {
             // The node's clients abandon their calls.
             if spec.node == node && usize::from(client.at) < spec.edits.len() {
                 next.history.interrupted(index);
+                client.pending = None;
                 if client.seen.take().is_some() {
                     client.at += 1;
                 }
@@ -313,10 +314,14 @@ impl Nodes {
     fn advance(&self, last: &Cluster, next: &mut Cluster, node: u8, task: u8) -> Option<()> {
         let before = next.core.node(node)?.tasks.get(&task)?.clone();
         let engine = next.core.node(node)?.engine.version();
-        let output = feed(next, Input::Advance { node, task });
+        let output = match self.bug {
+            Some(bug) => bug.advance(next, node, task, &before),
+            None => feed(next, Input::Advance { node, task }),
+        };
         let version = next.core.node(node)?.engine.version();
         if version != engine {
             next.history.engine(node, Some(version));
+            next.history.note_met(Met::WentBack, version < engine);
         }
         let client = task.checked_sub(CLIENTS);
         let seen = client.and_then(|client| last.clients[usize::from(client)].seen.clone());
@@ -484,6 +489,7 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
                 Met::RoutesWithoutVersion,
                 version == 0 && !routes.is_empty(),
             );
+            history.note_met(Met::LeftUnwritten, version == 0 && routes.is_empty());
             let is_old = Some(version) < began;
             wrong!(
                 history,
@@ -513,9 +519,8 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
             letter(node),
             history.last.version
         ),
-        Err(Error::SnapshotVersionStale { .. }) => {
-            history.note_met(Met::SavedThenStale, history.last.version > 0);
-        }
+        // A sync has overtaken a repeated bootstrap (spec 9, step 3).
+        Err(Error::SnapshotVersionStale { .. }) => {}
         Err(error) => unreadable(history, &error),
     }
 }
@@ -551,7 +556,7 @@ impl Model for Nodes {
     fn init_states(&self) -> Vec<Cluster> {
         let nodes = self.defaults.len();
         let mut state = Cluster {
-            core: State::new(self.settings, self.fixes, nodes),
+            core: State::new(self.settings, nodes),
             clients: vec![Part::default(); self.clients.len()],
             booting: Part::new(Arc::new(vec![Some(0); nodes])),
             failing: Part::new(0),
@@ -668,10 +673,6 @@ impl Checkable for Nodes {
             ("rollbacks", self.rollbacks, &["roll_back"]),
             ("registrations", self.registrations, &["register"]),
         ])
-    }
-
-    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
-        Vec::from_iter((self.fixes != Fixes::ALL).then(|| super::REVISION_ONE.to_owned()))
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

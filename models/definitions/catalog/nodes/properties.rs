@@ -91,8 +91,8 @@ fn applies(property: &str, model: &Nodes) -> bool {
     let mut edits = model.clients.iter().flat_map(|client| &client.edits);
     let has_splits = edits.any(|edit| matches!(edit, Edit::Split(_)));
     match property {
-        EDIT_COMMITTED | "engine_version_monotone" => true,
-        "version_steps_by_one" | "commit_ts_increases" => keeps_commits,
+        EDIT_COMMITTED => true,
+        "engine_version_monotone" | "version_steps_by_one" | "commit_ts_increases" => keeps_commits,
         "bootstrap_agrees" | "counter_above_ids" => keeps_routes,
         "ids_never_reused" => keeps_routes && is_strict,
         "no_lost_save" | "snapshot_is_atomic" | "engine_mirrors_snapshot" => is_undisturbed,
@@ -158,21 +158,23 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
         always!("table_disjoint_ordered", is_disjoint)
             .stated(
                 "The routes of the durable table and of every engine are sorted and disjoint. \
-                 Assumes strict admission, no rollback and no manually registered route.",
+                 Assumes strict admission and no rollback.",
             )
             .assumes(NO_ROLLBACK)
-            .assumes(NO_REGISTRATION)
             .witness("two_routes"),
         always!("single_owner", has_single_owners)
             .stated(
                 "No key belongs to two routes, either in the durable table or in an engine. \
-                 Assumes strict admission, no rollback and no manually registered route.",
+                 Assumes strict admission and no rollback.",
             )
             .assumes(NO_ROLLBACK)
-            .assumes(NO_REGISTRATION)
             .witness("two_routes"),
         never!(EngineVersion)
-            .stated("An engine's version never decreases while its node is running.")
+            .stated(
+                "An engine's version never decreases while its node is running. Assumes that the \
+                 store is not rolled back.",
+            )
+            .assumes(NO_ROLLBACK)
             .witness("stale_lookup"),
         always!("engine_mirrors_snapshot", engines_mirror)
             .stated(
@@ -186,20 +188,18 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
         leads_to!("watcher_converges", has_settled, has_converged, fairness)
             .stated(
                 "Once saves stop, every engine eventually reaches the durable version. Assumes \
-                 that nodes restart, bootstrap and keep syncing, strict admission, no rollback, \
-                 no foreign write to reserved keys and no manually registered route.",
+                 that nodes restart, bootstrap and keep syncing, strict admission, no rollback \
+                 and no foreign write to reserved keys.",
             )
             .assumes(NO_ROLLBACK)
-            .assumes(NO_REGISTRATION)
             .witness("stale_lookup"),
         never!(Unreadable)
             .stated(
                 "After a crash between any two steps, snapshots and bootstraps succeed and return \
-                 the last committed table. Assumes no rollback, no foreign write to reserved keys \
-                 and no manually registered route.",
+                 the last committed table. Assumes no rollback and no foreign write to reserved \
+                 keys.",
             )
             .assumes(NO_ROLLBACK)
-            .assumes(NO_REGISTRATION)
             .witness("crash_within_a_save"),
         never!(Coverage)
             .stated(
@@ -234,11 +234,9 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
         always!("history_matches", history_matches)
             .stated(
                 "Each table in an engine's history ring equals the durable table of that version. \
-                 Assumes no rollback, no foreign write to reserved keys and no manually \
-                 registered route.",
+                 Assumes no rollback and no foreign write to reserved keys.",
             )
             .assumes(NO_ROLLBACK)
-            .assumes(NO_REGISTRATION)
             .witness("older_version_remembered"),
         Claim::always(LINEARIZABLE, |_, state| state.history.is_linearizable())
             .stated("Saves and snapshots are linearizable. Assumes no rollback.")
@@ -248,6 +246,15 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
                 let calls = of_steps(LINEARIZABLE, model, states, actions);
                 format!("no sequential order explains: {}", calls.join("; "))
             }),
+        always!("engine_follows_store", engines_follow)
+            .stated(
+                "Syncs bring an engine to the version and the owners of a written catalog, also \
+                 after a rollback, a manually registered route or a version without a delta.",
+            )
+            .witness("same_version_other_table"),
+        never!(EmptySeed)
+            .stated("A bootstrap never saves an empty table.")
+            .witness("empty_node_waits"),
         always!("clean_up_is_bounded", is_bounded)
             .stated("A save deletes at most a fixed number of old entries from the delta log.")
             .witness("log_behind_its_window"),
@@ -312,21 +319,14 @@ fn witnesses() -> Vec<Stated<Nodes>> {
             most_mutations(model, state) > 1000
         })
         .stated("A save deletes expired entries of the delta log, up to the limit per save."),
-        Claim::sometimes("empty_node_seeds", |_, state| {
-            let last = &state.history.last;
-            last.version == 1 && last.routes.as_ref().is_some_and(Vec::is_empty)
-        })
-        .stated(
-            "H5: a node without routes bootstrapped first, so the table is empty for all nodes.",
-        ),
+        met!(empty_node_waits, LeftUnwritten)
+            .stated("A node without routes bootstrapped first, and left the catalog unwritten."),
         met!(routes_without_version, RoutesWithoutVersion).stated(
             "H6: a bootstrap found routes at version 0, and neither saved its own routes nor \
              loaded these.",
         ),
-        met!(saved_then_stale, SavedThenStale).stated(
-            "H7: a bootstrap saved to a rolled-back store, and then failed because its engine had \
-             a newer version.",
-        ),
+        met!(engine_went_back, WentBack)
+            .stated("An engine followed a rolled-back store to a lower version."),
         Claim::sometimes("same_version_other_table", |_, state| {
             let last = &state.history.last;
             engines(state).any(|engine| {
@@ -336,10 +336,7 @@ fn witnesses() -> Vec<Stated<Nodes>> {
                     && table.is_some_and(|table| !mirrors(engine, table))
             })
         })
-        .stated(
-            "H8: an engine and the store have different tables with the same version, so the \
-             engine never loads the durable one.",
-        ),
+        .stated("An engine and the store have different tables with the same version."),
         Claim::sometimes("counter_lags", |_, state| {
             let mut routes = durable_routes(state).iter();
             let next = durable::next_route_id(state.core.store(), state.core.settings());
@@ -377,24 +374,16 @@ fn witnesses() -> Vec<Stated<Nodes>> {
             matches!(read, Err(Error::InvalidRouteRecord { .. }))
         })
         .stated("H18: a level 1 reader cannot decode the records that a level 2 node wrote."),
-        Claim::sometimes("drift_stays", |_, state| {
-            let drifted = engines(state).any(|engine| {
-                engine.version() > 0 && engine.routes().iter().any(|route| route.id == 0)
-            });
-            drifted && state.history.has_met(Met::SyncFails)
+        Claim::sometimes("catalog_lost", |_, state| {
+            *state.failing != 0 && state.history.last.version == 0
         })
-        .stated("H19: a manually registered route survives deltas, and syncs fail repeatedly."),
-        Claim::sometimes("engine_ahead_of_the_catalog", |_, state| {
-            let durable = state.history.last.version;
-            *state.failing != 0 && engines(state).any(|engine| engine.version() > durable)
-        })
-        .stated("H20: after a rollback an engine is ahead of the catalog, and its sync fails."),
+        .stated("A rollback left the catalog unwritten, so a sync fails."),
         Claim::sometimes("hole_in_the_log", |_, state| {
             let read = durable::changes_since(state.core.store(), 1, 8, state.core.settings());
             matches!(read, Err(Error::DeltaVersionGap { .. }))
         })
         .stated(
-            "H21: a version has no delta, so reading the delta log from any earlier version \
+            "A version has no delta, so reading the delta log from any earlier version \
              fails.",
         ),
     ]
@@ -500,6 +489,28 @@ fn engines_mirror(_: &Nodes, state: &Cluster) -> bool {
             committed(state, version)
         ),
     })
+}
+
+/// Syncs a copy of each engine, and compares it with the durable table.
+fn engines_follow(_: &Nodes, state: &Cluster) -> bool {
+    /// A sync may stop short of the newest version, but the workloads have fewer versions than this.
+    const SYNCS: usize = 8;
+    let (version, table) = (state.history.last.version, durable_routes(state));
+    let follows = |(name, engine): (char, &Engine)| {
+        let mut copy = engine.clone();
+        let has_arrived = (0..SYNCS).any(|_| {
+            let sync = durable::Syncing::begin(0);
+            let synced = sync.finish(state.core.store(), &mut copy, state.core.settings());
+            synced.is_ok() && copy.version() == version && mirrors(&copy, table)
+        });
+        holds!(
+            has_arrived,
+            "syncs leave {name} at {}, but the store has version {version} {}",
+            display::view(&copy),
+            display::table(table)
+        )
+    };
+    version == 0 || named_engines(state).all(follows)
 }
 
 fn looks_up_stale(_: &Nodes, state: &Cluster) -> bool {

@@ -86,15 +86,15 @@ pub(super) enum Write {
     Garbage,
     /// Sets the next-id counter.
     Counter(u64),
-    /// Sets the version without writing a delta.
+    /// Raises the version by this much without writing a delta.
     Version(u64),
     /// Compacts the store past the newest commit.
     Compact,
 }
 
 impl Write {
-    /// Returns the store call for this write, given the last commit timestamp.
-    pub(super) fn call(self, last_ts: u64, settings: &Settings) -> StoreCall {
+    /// Returns the store call for this write, given the last commit timestamp and the catalog's version.
+    pub(super) fn call(self, last_ts: u64, version: u64, settings: &Settings) -> StoreCall {
         let put = |key: Bytes, value: Bytes, after: u64| StoreCall::Put {
             key,
             value,
@@ -111,7 +111,7 @@ impl Write {
             }
             Self::Garbage => put(keys::route(8), "?".into(), 1),
             Self::Counter(id) => put_number(keys::NEXT_ROUTE_ID, id),
-            Self::Version(version) => put_number(keys::VERSION, version),
+            Self::Version(by) => put_number(keys::VERSION, version + by),
             Self::Compact => StoreCall::Compact {
                 min_ts: last_ts + 5,
             },

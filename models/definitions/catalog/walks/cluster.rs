@@ -1,10 +1,13 @@
 //! The core beside its reference, with the actions that they take together.
+//!
+//! Only comparisons read the reference. Under `--no-comparisons` it can be out of step, so the enabled actions, their
+//! arguments, the invariants and the witnesses all come from the core.
 
+use bytes::Bytes;
 use concord_systems::catalog::durable::Snapshot;
 use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::catalog::machine::{Input, Output, State};
-use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Admission, Call, Engine, Level, Route, Settings};
+use concord_systems::catalog::{Admission, Call, Engine, Level, Route, Settings, Task};
 use concord_systems::machine::Machine as _;
 use serde_json::Value;
 
@@ -30,8 +33,8 @@ pub(super) struct Config {
     /// The maximum number of concurrent tasks of a node.
     pub(super) tasks: u8,
     pub(super) hazards: Hazards,
-    /// The corrections of the core and of the reference alike, so that only an invariant can miss one.
-    pub(super) fixes: Fixes,
+    /// The admission of the reference, which only a variant gives another one than the core.
+    pub(super) admission: Admission,
 }
 
 /// The hazards of spec 14.2 that occur. They void most guarantees, but the reference still determines each result.
@@ -50,9 +53,8 @@ impl Config {
 }
 
 /// The reference of a node.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct PlainNode {
-    pub(super) is_running: bool,
     pub(super) engine: PlainEngine,
     pub(super) tasks: Vec<Option<Stage>>,
     /// Whether a sync has had no effect since the store or the table last changed. The watcher then rests, so
@@ -60,10 +62,10 @@ pub(super) struct PlainNode {
     pub(super) is_synced: bool,
 }
 
+/// A clone's store issues new table ids, so its engines read all routes at their next split.
+#[derive(Clone)]
 pub(super) struct Cluster {
     pub(super) config: Config,
-    /// Whether `table` and `next_id` come from the core, because the reference may be out of step with it.
-    pub(super) reads_core: bool,
     pub(super) core: State,
     pub(super) catalog: PlainCatalog,
     pub(super) nodes: Vec<PlainNode>,
@@ -81,17 +83,18 @@ pub(super) struct Cluster {
     pub(super) known: Option<KnownTable>,
     pub(super) last_call: Option<Call>,
     pub(super) witnessed: Witnessed,
+    /// Whether a step omits the comparison of all records, which a later step will make.
+    pub(super) defers_records: bool,
     /// The edits of the next save, each with its seed.
     draft: Vec<(Edit, u16)>,
     seed: u16,
 }
 
 impl Cluster {
-    pub(super) fn new(config: Config, reads_core: bool) -> Self {
+    pub(super) fn new(config: Config) -> Self {
         Cluster {
             config,
-            reads_core,
-            core: State::new(config.settings, config.nodes).with_fixes(config.fixes),
+            core: State::new(config.settings, config.nodes),
             catalog: PlainCatalog {
                 store: PlainStore::default(),
                 level: if config.settings.level == Level::One {
@@ -99,7 +102,7 @@ impl Cluster {
                 } else {
                     2
                 },
-                is_strict: config.settings.admission == Admission::Strict,
+                is_strict: config.admission == Admission::Strict,
             },
             nodes: Vec::from_iter((0..config.nodes).map(|_| PlainNode::default())),
             backup: None,
@@ -116,6 +119,7 @@ impl Cluster {
             known: None,
             last_call: None,
             witnessed: Witnessed::default(),
+            defers_records: false,
             draft: Vec::new(),
             seed: 0,
         }
@@ -131,21 +135,21 @@ impl Cluster {
                     actions.extend(events.iter().map(|event| Action::Node(at, *event)));
                 }
             };
-            if !node.is_running {
+            let Some(running) = self.core.node(at) else {
                 offer(true, &[Event::Start]);
                 continue;
-            }
-            for (task, stage) in (0..).zip(&node.tasks) {
-                offer(stage.is_some(), &[Event::Step(task)]);
+            };
+            for task in running.tasks.keys() {
+                offer(true, &[Event::Step(*task)]);
             }
             offer(
-                node.tasks.iter().any(Option::is_none),
+                self.free_tasks(at).next().is_some(),
                 &[Save, Split, Sync, Access, Bootstrap, Snapshot],
             );
             offer(true, &[Crash, Burst, Query, Offer]);
             offer(!node.is_synced, &[Event::Tick]);
             offer(
-                has_all_hazards || node.engine.version == 0,
+                has_all_hazards || running.engine.version() == 0,
                 &[Event::Register],
             );
         }
@@ -272,22 +276,7 @@ impl Cluster {
     fn start(&mut self, node: u8, random: &mut Generator) -> Checked {
         let default_route = !random.one_in(3);
         let threshold = random.pick(&[0, 1, 2, 2, 3]);
-        self.feed(Input::Start {
-            node,
-            default_route,
-            threshold,
-        });
-        self.nodes[usize::from(node)] = PlainNode {
-            is_running: true,
-            engine: PlainEngine::new(
-                self.catalog.level,
-                default_route,
-                threshold,
-                self.config.fixes,
-            ),
-            tasks: Vec::from_iter((0..self.config.tasks).map(|_| None)),
-            is_synced: false,
-        };
+        self.start_engine(node, default_route, threshold);
         if !default_route {
             for _ in 0..random.below(4) {
                 self.register(node, random)?;
@@ -300,7 +289,20 @@ impl Cluster {
         self.begin(node, Call::Bootstrap, random)
     }
 
-    fn crash(&mut self, node: u8) -> Checked {
+    pub(super) fn start_engine(&mut self, node: u8, default_route: bool, threshold: u64) {
+        self.feed(Input::Start {
+            node,
+            default_route,
+            threshold,
+        });
+        self.nodes[usize::from(node)] = PlainNode {
+            engine: PlainEngine::new(self.catalog.level, default_route, threshold),
+            tasks: vec![None; self.config.tasks.into()],
+            is_synced: false,
+        };
+    }
+
+    pub(super) fn crash(&mut self, node: u8) -> Checked {
         self.feed(Input::Crash { node });
         self.nodes[usize::from(node)] = PlainNode::default();
         require!(
@@ -320,6 +322,16 @@ impl Cluster {
             Some([&start[..], b"m"].concat().into())
         };
         let group = random.below(9) as u64;
+        self.update_route(node, start, end, group)
+    }
+
+    pub(super) fn update_route(
+        &mut self,
+        node: u8,
+        start: Bytes,
+        end: Option<Bytes>,
+        group: u64,
+    ) -> Checked {
         let before = self.engines(node).0.clone();
         let plain = &mut self.nodes[usize::from(node)];
         plain.engine.register(start.clone(), end.clone(), group);
@@ -346,6 +358,14 @@ impl Cluster {
             &self.core.node(node).expect("the node runs").engine,
             &self.nodes[usize::from(node)].engine,
         )
+    }
+
+    pub(super) fn task(&self, node: u8, task: u8) -> Option<&Task> {
+        self.core.node(node)?.tasks.get(&task)
+    }
+
+    pub(super) fn free_tasks(&self, node: u8) -> impl Iterator<Item = u8> {
+        (0..self.config.tasks).filter(move |task| self.task(node, *task).is_none())
     }
 
     pub(super) fn has_converged(&self) -> Result<(), String> {

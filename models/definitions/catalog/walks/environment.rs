@@ -4,6 +4,7 @@ use bytes::Bytes;
 use concord_systems::catalog::delta::Delta;
 use concord_systems::catalog::machine::{Input, Output, StoreCall};
 use concord_systems::catalog::store::{Mutation, Op};
+use concord_systems::catalog::{Route, Store as _, durable};
 
 use super::action::Edit;
 use super::cluster::Cluster;
@@ -34,7 +35,7 @@ impl Cluster {
     }
 
     fn next_ts(&self) -> u64 {
-        self.catalog.store.last_ts.saturating_add(1)
+        self.core_ts().saturating_add(1)
     }
 
     fn put(&mut self, record: Record, commit_ts: u64) -> Checked {
@@ -101,7 +102,7 @@ impl Cluster {
 
     /// Writes enough keys that the store keeps a summary of its routes.
     pub(super) fn fill(&mut self) -> Checked {
-        if self.catalog.store.latest_ts(&numbered(b"z", 0)).is_some() {
+        if let Ok(Some(_)) = self.core.store().latest_commit_ts(&numbered(b"z", 0)) {
             return Ok(());
         }
         let batch = (0..30).map(|at| Record::tombstone(numbered(b"z", at)));
@@ -111,11 +112,17 @@ impl Cluster {
     pub(super) fn compact(&mut self, random: &mut Generator) -> Checked {
         // A compaction past the newest commit stops the catalog until a client writes (H12).
         let is_excessive = self.config.has_hazards() && random.one_in(4);
+        let last_ts = self.core_ts();
+        let min_ts = random.near(&[last_ts, last_ts / 2]);
+        self.compact_to(if is_excessive {
+            min_ts
+        } else {
+            min_ts.min(last_ts)
+        })
+    }
+
+    pub(super) fn compact_to(&mut self, min_ts: u64) -> Checked {
         let store = &mut self.catalog.store;
-        let mut min_ts = random.near(&[store.last_ts, store.last_ts / 2]);
-        if !is_excessive {
-            min_ts = min_ts.min(store.last_ts);
-        }
         store.retained_ts = store.retained_ts.max(min_ts);
         self.call_store(StoreCall::Compact { min_ts }, Ok(()))?;
         self.check_records(self.catalog.store.retained_ts)
@@ -134,7 +141,7 @@ impl Cluster {
 
     /// Raises the version, usually so far that the next commits delete the oldest deltas one by one.
     pub(super) fn skip_versions(&mut self, random: &mut Generator) -> Checked {
-        let floor = self.catalog.floor(self.catalog.store.last_ts).unwrap_or(0);
+        let floor = durable::delta_floor(self.core.store(), self.core_ts()).unwrap_or(0);
         let distance = match random.below(40) {
             0 => 2 * WINDOW,
             1..=8 => 0,
@@ -143,6 +150,10 @@ impl Cluster {
         let version = random
             .near(&[floor.saturating_add(distance)])
             .max(self.table.version.saturating_add(1));
+        self.put_version(version)
+    }
+
+    pub(super) fn put_version(&mut self, version: u64) -> Checked {
         self.put(Record::number(VERSION.into(), version), self.next_ts())
     }
 
@@ -165,14 +176,7 @@ impl Cluster {
             }
             _ => {}
         }
-        let original = self
-            .catalog
-            .store
-            .get(&key, u64::MAX)
-            .ok()
-            .flatten()
-            .cloned();
-        self.original = Some(original.unwrap_or(Record::tombstone(key)));
+        self.original = Some(self.stored_record(key));
         let ts = if random.one_in(2) {
             random.near(&[next - 1]).max(1)
         } else {
@@ -182,6 +186,17 @@ impl Cluster {
             self.put(record, ts)
         } else {
             self.apply(vec![record], next, ts)
+        }
+    }
+
+    /// Returns the core's newest record under a key, with the meaning that the reference gives it.
+    fn stored_record(&self, key: Bytes) -> Record {
+        let Ok(bytes) = self.core.store().get_at(&key, u64::MAX) else {
+            return Record::tombstone(key);
+        };
+        match self.catalog.store.get(&key, u64::MAX) {
+            Ok(Some(record)) if record.bytes == bytes => record.clone(),
+            _ => Record::new(key, bytes.into(), Content::Malformed),
         }
     }
 
@@ -210,6 +225,16 @@ impl Cluster {
                 ..Record::delta(Delta::new(0, Vec::new()))
             },
         }
+    }
+
+    /// Writes the record of a route again, so that it expires with the next commit.
+    pub(super) fn expire(&mut self, route: &Route) -> Checked {
+        let ts = self.next_ts();
+        let record = Record {
+            expire_at: ts.saturating_add(1),
+            ..Record::route(route, self.catalog.level)
+        };
+        self.put(record, ts)
     }
 
     pub(super) fn repair(&mut self) -> Checked {

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Engine, Error, RouteState, durable};
 
 use super::cluster::Cluster;
@@ -15,16 +14,8 @@ use crate::cluster::letter;
 use crate::world::require;
 
 impl Cluster {
-    /// Returns whether the core follows revision 1, which does not give these guarantees.
-    fn is_exempt(&self) -> bool {
-        self.config.fixes == Fixes::NONE
-    }
-
     /// Checks an engine that a whole sync has left unchanged. `error` is that of the sync.
     pub(super) fn check_follows(&self, node: u8, error: Option<Error>) -> Checked {
-        if self.is_exempt() {
-            return Ok(());
-        }
         let engine = self.engines(node).0;
         let stored = durable::snapshot(self.core.store(), &self.config.settings);
         let Some(stored) = stored.ok().filter(|stored| stored.version > 0) else {
@@ -59,9 +50,6 @@ impl Cluster {
 
     /// Checks an engine that has just registered `route`.
     pub(super) fn check_update(&self, node: u8, before: &Engine, route: &EngineRoute) -> Checked {
-        if self.is_exempt() {
-            return Ok(());
-        }
         let engine = self.engines(node).0;
         let routes = before.routes().iter().chain(engine.routes());
         for key in boundaries(routes.chain([route])) {
@@ -109,7 +97,7 @@ impl Cluster {
         let starts_at_key = engine.lookup(key).is_some_and(|route| route.start == key);
         require!(
             SPLIT_DIVIDES_LOAD,
-            self.is_exempt() || engine.routes().len() == route_count || starts_at_key,
+            engine.routes().len() == route_count || starts_at_key,
             "an access to key {} splits a route of {} elsewhere: {}",
             display::key(key),
             letter(node),
@@ -123,7 +111,7 @@ impl Cluster {
         let stored = durable::snapshot(self.core.store(), &self.config.settings);
         require!(
             SEED_HAS_ROUTES,
-            self.is_exempt() || !stored.is_ok_and(|stored| stored.routes.is_empty()),
+            !stored.is_ok_and(|stored| stored.routes.is_empty()),
             "the bootstrap of {} saves an empty table",
             letter(node)
         );

@@ -10,6 +10,7 @@ mod plans;
 mod properties;
 mod queries;
 mod reference;
+pub mod sequences;
 mod summary;
 mod tasks;
 mod view;
@@ -17,7 +18,6 @@ mod view;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
-use concord_systems::catalog::strategy::{Fixes, Neighbours};
 use concord_systems::catalog::{Admission, Level, Settings};
 use serde_json::Value;
 
@@ -30,11 +30,7 @@ use crate::world::walks::{self, PathHash, Sample, Walked};
 use crate::world::{Condition, Requirement, Setup, Size, Witnessed, World};
 use action::{Action, Event};
 use cluster::{Cluster, Config, Hazards};
-use properties::{
-    CALLS_MATCH, Checked, ENGINE_FOLLOWS, ENGINE_MATCHES, ENGINE_MIRRORS, HISTORY_MATCHES,
-    SEED_HAS_ROUTES, SPLIT_DIVIDES_LOAD, STORE_MATCHES, UPDATE_IS_LOCAL, VALID_COMMITS,
-    WATCHER_CONVERGES,
-};
+use properties::{CALLS_MATCH, Checked, WATCHER_CONVERGES};
 
 /// Returns the sampled model of the catalog.
 pub fn model() -> Sample<impl Observable<Reading = Catalog>> {
@@ -79,7 +75,7 @@ impl Execution {
         if let Some(cluster) = self.cache().cluster.take() {
             return cluster;
         }
-        let mut cluster = Box::new(Cluster::new(self.config, self.ignores_comparisons));
+        let mut cluster = Box::new(Cluster::new(self.config));
         for action in &self.actions {
             // Only the last action can be a violation, which its first run has reported.
             Recorded::run(self.ignores_comparisons, || cluster.step(*action));
@@ -138,18 +134,7 @@ impl World for Execution {
     type Action = Action;
     type Reading = Catalog;
 
-    const INVARIANTS: &'static [Requirement] = &[
-        CALLS_MATCH,
-        STORE_MATCHES,
-        ENGINE_MATCHES,
-        HISTORY_MATCHES,
-        VALID_COMMITS,
-        ENGINE_MIRRORS,
-        ENGINE_FOLLOWS,
-        UPDATE_IS_LOCAL,
-        SPLIT_DIVIDES_LOAD,
-        SEED_HAS_ROUTES,
-    ];
+    const INVARIANTS: &'static [Requirement] = properties::INVARIANTS;
     const GOALS: &'static [(Requirement, Condition<Self>)] = &[(WATCHER_CONVERGES, |execution| {
         execution.inspect(Cluster::has_converged)
     })];
@@ -225,72 +210,34 @@ impl Walked for Execution {
         },
     ];
     const KINDS: &'static [(&'static str, u32)] = action::KINDS;
-    const VARIANTS: &'static [Variant] = &[
-        Variant::mutant(
-            "overlap_saved",
-            &[CALLS_MATCH.name],
-            "A save accepts overlapping routes.",
-        ),
-        Variant::mutant(
-            "restore_ignored",
-            &[ENGINE_FOLLOWS.name],
-            "A sync compares only versions, so an engine keeps a table that a restore has lost (H8, H20).",
-        ),
-        Variant::mutant(
-            "route_hides_host",
-            &[UPDATE_IS_LOCAL.name],
-            "A registered route hides the rest of a wider one (H1).",
-        ),
-        Variant::mutant(
-            "first_key_split_off",
-            &[SPLIT_DIVIDES_LOAD.name],
-            "A hot route is split after its first key, wherever its load is (H3).",
-        ),
-        Variant::mutant(
-            "empty_table_seeded",
-            &[SEED_HAS_ROUTES.name],
-            "A node without routes saves the first table, which all others adopt (H5).",
-        ),
-    ];
+    const VARIANTS: &'static [Variant] = &[Variant::mutant(
+        "overlap_saved",
+        &[CALLS_MATCH.name],
+        "A save accepts overlapping routes and retired ids.",
+    )];
 
     fn initial(setup: &Setup) -> Vec<Self> {
-        let mut fixes = Fixes::ALL;
-        let mut neighbours = Neighbours::Checked;
-        let mut environments = &[
+        let environments = [
             (Admission::Strict, Hazards::None),
             (Admission::Strict, Hazards::All),
             (Admission::Permissive, Hazards::All),
             (Admission::Strict, Hazards::Restores),
-        ][..];
-        match setup.variant {
-            None => {}
-            // Earlier releases have saved counterexamples of this variant, which must keep their steps.
-            Some("overlap_saved") => {
-                neighbours = Neighbours::Unchecked;
-                fixes = Fixes::NONE;
-                environments = &environments[..3];
-            }
-            Some("restore_ignored") => {
-                fixes.reloads = false;
-                environments = &environments[3..];
-            }
-            Some("route_hides_host") => fixes.replaces_ranges = false,
-            Some("first_key_split_off") => fixes.splits_at_access = false,
-            Some("empty_table_seeded") => fixes.skips_empty_seed = false,
-            Some(other) => unreachable!("`{other}` is not declared"),
-        }
+        ];
         let mut all = Vec::new();
         for nodes in 2..=setup.size("nodes") {
-            for &(admission, hazards) in environments {
+            for (admission, hazards) in environments {
                 for level in [Level::One, Level::Two] {
-                    let mut settings = Settings::correct(level, admission);
-                    settings.strategies.neighbours = neighbours;
+                    let settings = match setup.variant {
+                        None => Settings::correct(level, admission),
+                        Some("overlap_saved") => Settings::correct(level, Admission::Permissive),
+                        Some(other) => unreachable!("`{other}` is not declared"),
+                    };
                     let config = Config {
                         settings,
                         nodes,
                         tasks: setup.size("tasks"),
                         hazards,
-                        fixes,
+                        admission,
                     };
                     all.push(Execution {
                         config,
@@ -310,6 +257,6 @@ impl Walked for Execution {
     }
 
     fn is_current(&self) -> bool {
-        self.config.settings.admission == Admission::Strict
+        self.config.admission == Admission::Strict
     }
 }

@@ -1,4 +1,4 @@
-//! The properties of `catalog/walks`.
+//! The properties of the walks and of the searched sequences.
 
 use std::fmt::{Arguments, Debug};
 
@@ -67,6 +67,19 @@ pub(super) const SEED_HAS_ROUTES: Requirement = Requirement {
     ids: "seed_has_routes",
     statement: "A bootstrap never saves an empty table.",
 };
+pub(super) const INVARIANTS: &[Requirement] = &[
+    CALLS_MATCH,
+    STORE_MATCHES,
+    ENGINE_MATCHES,
+    HISTORY_MATCHES,
+    VALID_COMMITS,
+    ENGINE_MIRRORS,
+    ENGINE_FOLLOWS,
+    UPDATE_IS_LOCAL,
+    SPLIT_DIVIDES_LOAD,
+    SEED_HAS_ROUTES,
+];
+
 pub(super) const WATCHER_CONVERGES: Requirement = Requirement {
     name: "watcher_converges",
     ids: "watcher_converges",
@@ -126,7 +139,8 @@ macro_rules! compare {
         match (&$actual, &$expected) {
             (actual, expected) if actual == expected || $invariant.is_ignored() => {}
             (actual, expected) => {
-                return Err(super::properties::mismatch(&$invariant, format_args!($($name)+), actual, expected));
+                use $crate::catalog::walks::properties::mismatch;
+                return Err(mismatch(&$invariant, format_args!($($name)+), actual, expected));
             }
         }
     };

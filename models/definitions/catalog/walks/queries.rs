@@ -72,18 +72,10 @@ impl Cluster {
             Ok(self.catalog.store.retained_ts),
             "the oldest readable timestamp"
         );
-        self.highest_ts = self.highest_ts.max(ts);
-        let mut table = self.catalog.snapshot(ts);
-        let mut next_id = self.catalog.next_id(ts);
+        self.highest_ts = self.highest_ts.max(self.core_ts());
+        let table = durable::snapshot(store, &self.config.settings);
+        let next_id = durable::next_route_id(store, &self.config.settings);
         let is_readable = table.is_ok();
-        if self.reads_core {
-            table = coded(durable::snapshot_at(
-                store,
-                self.core_ts(),
-                &self.config.settings,
-            ));
-            next_id = coded(durable::next_route_id(store, &self.config.settings));
-        }
         if let Ok(table) = table {
             self.table = table;
         }
@@ -91,11 +83,13 @@ impl Cluster {
         for node in &mut self.nodes {
             node.is_synced = false;
         }
-        self.check_records(ts)?;
+        if !self.defers_records {
+            self.check_records(ts)?;
+        }
         self.check_summary(is_readable)
     }
 
-    /// Checks the store after a save or a split, including the guarantees that the reference itself must meet.
+    /// Checks the store after a save or a split.
     pub(super) fn check_commit(&mut self) -> Checked {
         let first_unused = self.next_id;
         self.check_store()?;
@@ -274,8 +268,26 @@ impl Cluster {
         }
         query_table(&self.table.routes, &keys)?;
         query_history(engine, plain, &keys, random)?;
-        let is_full = plain.history.len() == HISTORY;
+        let oldest = engine.version().checked_sub(HISTORY as u64 - 1);
+        let is_full = oldest.is_some_and(|oldest| engine.owner_at(oldest, b"").is_some());
         self.witnessed.record("history_full", is_full);
+        Ok(())
+    }
+
+    /// Compares the group of every route of an engine's last few versions, which splits may have made share a table.
+    pub(super) fn check_recent_owners(&self, node: u8) -> Checked {
+        let (engine, plain) = self.engines(node);
+        for (version, routes) in plain.history.iter().rev().take(4) {
+            for route in routes {
+                compare!(
+                    HISTORY_MATCHES,
+                    engine.owner_at(*version, &route.start),
+                    Some(Some(route.group)),
+                    "the group of {:?} at version {version}",
+                    route.start
+                );
+            }
+        }
         Ok(())
     }
 

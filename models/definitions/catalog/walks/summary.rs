@@ -9,6 +9,7 @@ use super::reference::catalog::sort;
 use crate::world::require;
 
 /// An earlier table, with the id that the summary gave it.
+#[derive(Clone)]
 pub(super) struct KnownTable {
     id: TableId,
     routes: Vec<Route>,

@@ -3,10 +3,11 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use concord_systems::catalog::durable::Step;
+use concord_systems::catalog::durable::{Step, delta_floor};
 use concord_systems::catalog::machine::{Input, Node, Output, StateLayout as _};
+use concord_systems::catalog::store::Mutation;
 use concord_systems::catalog::task::Returned;
-use concord_systems::catalog::{Call, Error, Store as _, Task};
+use concord_systems::catalog::{Call, Engine, Error, SavePlan, Store as _, Task};
 
 use super::action::{Edit, Fault};
 use super::cluster::{Cluster, Hazards};
@@ -16,22 +17,25 @@ use super::properties::{CALLS_MATCH, Checked, STORE_MATCHES, compare};
 use super::reference::Outcome;
 use super::reference::engine::HISTORY;
 use super::reference::store::{Record, mutations};
-use super::reference::task::{Purpose, Stage};
+use super::reference::task::Stage;
 use crate::cluster::letter;
 use crate::world::{Violation, require};
 
 /// The result of a task, if it has ended.
 type Ending = Option<Result<Returned, Error>>;
 
+/// The save of another writer, as the core and the reference have planned it.
+#[derive(Default)]
+struct Rival {
+    mutations: Vec<Mutation>,
+    records: Vec<Record>,
+}
+
 impl Cluster {
     /// Begins a task, and takes its first step.
     pub(super) fn begin(&mut self, node: u8, call: Call, random: &mut Generator) -> Checked {
-        let tasks = &mut self.nodes[usize::from(node)].tasks;
-        let (task, slot) = (0..)
-            .zip(tasks)
-            .find(|(_, slot)| slot.is_none())
-            .expect("a task is free");
-        *slot = Some(Stage::Begin(call.clone()));
+        let task = self.free_tasks(node).next().expect("a task is free");
+        self.nodes[usize::from(node)].tasks[usize::from(task)] = Some(Stage::Begin(call.clone()));
         self.last_call = Some(call.clone());
         self.feed(Input::Begin { node, task, call });
         // The core must ignore a task number that is in use, and the start of a running node.
@@ -49,61 +53,52 @@ impl Cluster {
     }
 
     pub(super) fn advance(&mut self, node: u8, task: u8, random: &mut Generator) -> Checked {
-        let mut rival = Vec::new();
+        let mut rival = Rival::default();
         if self
             .fault
             .is_some_and(|pending| pending.fault == Fault::Race)
         {
-            match self.rival_batch(random) {
-                Some(batch) => rival = batch,
+            match self.plan_rival(random)? {
+                Some(planned) => rival = planned,
                 None => self.fault = None,
             }
         }
         let last_ts = self.core_ts();
-        let route_count = self.engines(node).0.routes().len();
-        let (actual, effect) = self.advance_core(node, task, &rival);
-
-        if effect == Some(Effect::RivalFirst) {
-            self.commit_rival(&rival);
-        }
-        let plain = &mut self.nodes[usize::from(node)];
-        let stage = plain.tasks[usize::from(task)]
-            .take()
-            .expect("the task runs");
-        let is_seeding = matches!(stage, Stage::CommitSeed(_));
-        let hot_key = match &stage {
-            Stage::SplitHotRoute(key) => Some(key.clone()),
+        let engine = self.engines(node).0;
+        let route_count = engine.routes().len();
+        let current = self.task(node, task).expect("the task runs");
+        let before_sync = matches!(current, Task::Syncing(_)).then(|| engine.clone());
+        let is_bootstrap = matches!(current, Task::Bootstrapping(_));
+        let may_install = is_bootstrap || matches!(current, Task::Syncing(_) | Task::Adopting(..));
+        let hot_key = match current {
+            Task::Accessing { key } => Some(key.clone()),
             _ => None,
         };
+
+        let (actual, effect) = self.advance_core(node, task, rival.mutations);
+        let expected = self.advance_reference(node, task, effect, &rival.records);
         // A step that read the store before a restore can install a lost table.
-        plain.is_synced &= !stage.installs();
-        let expected = match effect {
-            Some(Effect::Failed) => Err("backend"),
-            Some(Effect::FailedAfterCommit) => stage
-                .advance(&mut self.catalog, &mut plain.engine)
-                .and(Err("backend")),
-            _ => stage.advance(&mut self.catalog, &mut plain.engine),
-        };
-        if effect == Some(Effect::RivalSecond) {
-            self.commit_rival(&rival);
+        self.nodes[usize::from(node)].is_synced &= !may_install;
+        self.record_witnesses(node, task, &actual, effect);
+        if let Some(before) = before_sync {
+            self.record_sync(node, &before);
         }
 
-        self.record_witnesses(&expected, effect);
-        self.record_reload(node, &expected);
+        let has_ended = actual.is_some();
+        let has_split = matches!(actual, Some(Ok(Returned::Split(_))));
         self.check_step(node, actual, &expected, last_ts)?;
-        if is_seeding && effect.is_none() && self.core_ts() != last_ts {
+        if is_bootstrap && effect.is_none() && self.core_ts() != last_ts {
             self.check_seed(node)?;
         }
         if let Some(key) = hot_key {
             self.check_hot_split(node, route_count, &key)?;
         }
-        if matches!(expected, Ok(Stage::Done(Returned::Split(_)))) && self.catalog.level == 2 {
+        if has_split && self.catalog.level == 2 {
             // A split rewrites earlier entries of the history.
             self.query(node, random)?;
         }
         if let Ok(Stage::CommitSave(plan)) = &expected
-            && let Some(Task::Saving(actual)) =
-                self.core.node(node).and_then(|node| node.tasks.get(&task))
+            && let Some(Task::Saving(actual)) = self.task(node, task)
         {
             compare!(
                 STORE_MATCHES,
@@ -114,11 +109,44 @@ impl Cluster {
         }
         self.nodes[usize::from(node)].tasks[usize::from(task)] = expected
             .ok()
-            .filter(|stage| !matches!(stage, Stage::Done(_)));
+            .filter(|stage| !has_ended && !matches!(stage, Stage::Done(_)));
         Ok(())
     }
 
-    fn advance_core(&mut self, node: u8, task: u8, rival: &[Record]) -> (Ending, Option<Effect>) {
+    fn advance_reference(
+        &mut self,
+        node: u8,
+        task: u8,
+        effect: Option<Effect>,
+        rival: &[Record],
+    ) -> Outcome<Stage> {
+        if effect == Some(Effect::RivalFirst) {
+            self.commit_rival(rival);
+        }
+        let plain = &mut self.nodes[usize::from(node)];
+        let stage = plain.tasks[usize::from(task)].take();
+        let advance = || {
+            stage
+                .ok_or("an earlier result")?
+                .advance(&mut self.catalog, &mut plain.engine)
+        };
+        let next = match effect {
+            Some(Effect::Failed) => Err("backend"),
+            Some(Effect::FailedAfterCommit) => advance().and(Err("backend")),
+            _ => advance(),
+        };
+        if effect == Some(Effect::RivalSecond) {
+            self.commit_rival(rival);
+        }
+        next
+    }
+
+    fn advance_core(
+        &mut self,
+        node: u8,
+        task: u8,
+        rival: Vec<Mutation>,
+    ) -> (Ending, Option<Effect>) {
         if self.fault.is_none() {
             return match self.feed(Input::Advance { node, task }) {
                 Some(Output::Done {
@@ -132,11 +160,7 @@ impl Cluster {
         // The store of a `State` cannot fail, so the task runs directly, as it does on a database.
         let mut running = self.slot(node).take().expect("the node runs");
         let Node { engine, tasks } = Arc::make_mut(&mut running);
-        let mut store = FaultyStore::new(
-            Arc::make_mut(self.core.store_mut()),
-            self.fault,
-            mutations(rival),
-        );
+        let mut store = FaultyStore::new(Arc::make_mut(self.core.store_mut()), self.fault, rival);
         let current = tasks.remove(&task).expect("the task runs");
         let ending = match current.advance(&mut store, Arc::make_mut(engine), &self.config.settings)
         {
@@ -156,18 +180,27 @@ impl Cluster {
         self.core.node_mut(node).expect("the node exists")
     }
 
-    /// Returns the batch of a save that another writer could commit now.
-    fn rival_batch(&self, random: &mut Generator) -> Option<Vec<Record>> {
+    /// Plans a save that another writer could commit now.
+    fn plan_rival(&self, random: &mut Generator) -> Result<Option<Rival>, Violation> {
         // After a rollback, a task may read at a future timestamp, and the order of the two steps would be undefined.
-        if self.catalog.store.last_ts < self.highest_ts {
-            return None;
+        if self.core_ts() < self.highest_ts {
+            return Ok(None);
         }
-        Some(
-            self.catalog
-                .plan_save(self.table.version, self.drafted(random))
-                .ok()?
-                .batch,
-        )
+        let (version, routes) = (self.table.version, self.drafted(random));
+        let expected = self.catalog.plan_save(version, routes.clone());
+        let records = expected.ok().map(|plan| plan.batch);
+        let plan = SavePlan::prepare(self.core.store(), &self.config.settings, version, routes);
+        let actual = plan.ok().map(|plan| plan.mutations().to_vec());
+        compare!(
+            CALLS_MATCH,
+            actual,
+            records.as_deref().map(mutations),
+            "the batch of another writer's save"
+        );
+        Ok(actual.map(|mutations| Rival {
+            mutations,
+            records: records.unwrap_or_default(),
+        }))
     }
 
     fn commit_rival(&mut self, batch: &[Record]) {
@@ -178,7 +211,7 @@ impl Cluster {
     }
 
     /// Runs all steps of a call without interleaving.
-    fn run(&mut self, node: u8, call: Call) -> Checked {
+    pub(super) fn run(&mut self, node: u8, call: Call) -> Checked {
         self.run_for_error(node, call).map(drop)
     }
 
@@ -195,27 +228,18 @@ impl Cluster {
         );
         *self.slot(node) = Some(running);
 
-        let mut expected = Ok(Stage::Begin(call.clone()));
+        let plain = &mut self.nodes[usize::from(node)].engine;
+        let expected = Stage::Begin(call.clone()).finish(&mut self.catalog, plain);
         self.last_call = Some(call);
-        loop {
-            match expected {
-                Ok(Stage::Done(_)) | Err(_) => {
-                    let error = actual.as_ref().err().cloned();
-                    self.check_step(node, Some(actual), &expected, last_ts)?;
-                    return Ok(error);
-                }
-                Ok(stage) => {
-                    expected =
-                        stage.advance(&mut self.catalog, &mut self.nodes[usize::from(node)].engine);
-                    self.record_reload(node, &expected);
-                }
-            }
-        }
+        let error = actual.as_ref().err().cloned();
+        self.check_step(node, Some(actual), &expected, last_ts)?;
+        Ok(error)
     }
 
     pub(super) fn tick(&mut self, node: u8) -> Checked {
         let before = self.engines(node).0.clone();
         let error = self.run_for_error(node, Call::Sync { batch: 0 })?;
+        self.record_sync(node, &before);
         let is_synced = *self.engines(node).0 == before;
         self.nodes[usize::from(node)].is_synced = is_synced;
         if is_synced {
@@ -271,10 +295,7 @@ impl Cluster {
         if self.config.hazards == Hazards::All && random.one_in(5) {
             self.register(node, random)?;
         }
-        let tasks = &self.nodes[usize::from(node)].tasks;
-        let second_free = (0..self.config.tasks)
-            .filter(|task| tasks[usize::from(*task)].is_none())
-            .nth(1);
+        let second_free = self.free_tasks(node).nth(1);
         if let Some(task) = second_free
             && random.one_in(2)
         {
@@ -283,7 +304,7 @@ impl Cluster {
             self.begin(node, random.split(&self.table), random)?;
             // The split commits and reads its table, so that only the installation remains.
             for _ in 0..3 {
-                if self.nodes[usize::from(node)].tasks[usize::from(task)].is_some() {
+                if self.task(node, task).is_some() {
                     self.advance(node, task, random)?;
                 }
             }
@@ -332,36 +353,39 @@ impl Cluster {
         self.check_engine(node)
     }
 
-    fn record_reload(&mut self, node: u8, next: &Outcome<Stage>) {
-        let Ok(Stage::Reload { seen, table }) = next else {
+    /// Records the witnesses of a sync that has just changed the engine `before`, or has left it alone.
+    fn record_sync(&mut self, node: u8, before: &Engine) {
+        let engine = self.engines(node).0;
+        let seen = before.version();
+        if seen == 0 || engine == before {
             return;
-        };
+        }
         // Only a restore makes an engine without local routes differ.
-        let routes = &self.nodes[usize::from(node)].engine.routes;
-        let is_restored =
-            self.config.hazards == Hazards::Restores && routes.iter().all(|route| route.id != 0);
-        let witness = match table.version.cmp(seen) {
-            Ordering::Less => "restored_behind_engine",
-            Ordering::Equal => "restored_to_equal_version",
-            Ordering::Greater => "restored_past_engine",
+        let is_restored = self.config.hazards == Hazards::Restores
+            && before.routes().iter().all(|route| route.id != 0);
+        let has_forgotten = self.catalog.level == 2
+            && engine.owner_at(seen, b"").is_none()
+            && engine
+                .owner_at(engine.version().saturating_sub(1), b"")
+                .is_none();
+        let floor = delta_floor(self.core.store(), self.core_ts());
+        let witness = match engine.version().cmp(&seen) {
+            Ordering::Greater if floor.is_ok_and(|floor| floor > seen + 1) => "reset_to_a_snapshot",
+            Ordering::Greater if is_restored && has_forgotten => "restored_past_engine",
+            Ordering::Equal if is_restored => "restored_to_equal_version",
+            Ordering::Less if is_restored => "restored_behind_engine",
+            _ => return,
         };
-        self.witnessed.record(witness, is_restored && *seen > 0);
+        self.witnessed.record(witness, true);
     }
 
-    fn record_witnesses(&mut self, next: &Outcome<Stage>, effect: Option<Effect>) {
-        let witness = match (next, effect) {
-            (Err("catalog_route_overlap"), _) => "overlap_refused",
-            (Err("catalog_route_id_retired"), _) => "retired_id_refused",
-            (Ok(Stage::ReadVersion(Purpose::LateBootstrap)), _) => "slower_bootstrap_adopts",
-            (Ok(Stage::Install(Purpose::Sync, _) | Stage::Reload { .. }), _)
-                if self.catalog.level == 2
-                    && self
-                        .catalog
-                        .floor(self.catalog.store.last_ts)
-                        .is_ok_and(|floor| floor != 1) =>
-            {
-                "reset_to_a_snapshot"
-            }
+    fn record_witnesses(&mut self, node: u8, task: u8, ending: &Ending, effect: Option<Effect>) {
+        let is_late =
+            matches!(self.task(node, task), Some(Task::Bootstrapping(it)) if it.is_late());
+        let witness = match (ending, effect) {
+            (Some(Err(Error::RouteOverlap { .. })), _) => "overlap_refused",
+            (Some(Err(Error::RouteIdRetired { .. })), _) => "retired_id_refused",
+            _ if is_late => "slower_bootstrap_adopts",
             (_, Some(Effect::FailedAfterCommit)) => "ambiguous_commit",
             (_, Some(Effect::RivalSecond)) => "commit_between_reads",
             _ => return,

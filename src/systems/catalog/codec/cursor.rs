@@ -14,8 +14,6 @@ pub(super) struct FieldError {
     pub(super) at: usize,
     /// A description of the expected field.
     pub(super) expected: &'static str,
-    /// Whether the record is truncated within a fixed-size field.
-    pub(super) is_cut: bool,
 }
 
 impl<'a> Cursor<'a> {
@@ -33,7 +31,6 @@ impl<'a> Cursor<'a> {
         FieldError {
             at: self.at,
             expected,
-            is_cut: false,
         }
     }
 
@@ -67,10 +64,9 @@ impl<'a> Cursor<'a> {
     }
 
     fn fixed<const N: usize>(&mut self, expected: &'static str) -> Result<[u8; N], FieldError> {
-        let field = self.raw[self.at..].first_chunk().ok_or(FieldError {
-            is_cut: true,
-            ..self.flaw(expected)
-        })?;
+        let field = self.raw[self.at..]
+            .first_chunk()
+            .ok_or(self.flaw(expected))?;
         self.at += N;
         Ok(*field)
     }

@@ -6,7 +6,7 @@ use super::cursor::{Cursor, FieldError};
 use super::route::{append, decode_route, encoded_len};
 use crate::delta::{Change, ChangeKind, Delta};
 use crate::error::Error;
-use crate::strategy::{Settings, Validation};
+use crate::settings::Settings;
 
 const CODEC: u8 = 1;
 const UPSERT: u8 = 1;
@@ -20,9 +20,7 @@ const CHANGE: usize = 17;
 
 /// Encodes a delta. Fails if [`Delta::validate`] does.
 pub fn encode_delta(delta: &Delta, settings: &Settings) -> Result<Bytes, Error> {
-    if settings.strategies.validation == Validation::Both {
-        delta.validate()?;
-    }
+    delta.validate()?;
     let level = settings.level;
     let payload = |change: &Change| {
         let route = change.route.as_ref();
@@ -128,8 +126,7 @@ fn fields<'a>(cursor: &mut Cursor<'a>) -> Result<(u8, u64, &'a [u8]), FieldError
     Ok((code, route_id, payload))
 }
 
-/// Converts a field error to `InvalidDeltaRecord`. Upstream reports truncation as end of input only for route records
-/// (D1).
+/// Converts a field error to `InvalidDeltaRecord`.
 const fn refused(flaw: FieldError) -> Error {
     Error::InvalidDeltaRecord {
         at: flaw.at,

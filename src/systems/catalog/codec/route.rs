@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::cursor::{Cursor, FieldError};
 use crate::error::Error;
 use crate::route::{Route, unless_zero};
-use crate::strategy::{Level, OpenEnd, Settings, Surplus, Truncation, Validation};
+use crate::settings::{Level, Settings};
 
 const UNBOUNDED: u8 = 0;
 const BOUNDED: u8 = 1;
@@ -23,9 +23,7 @@ enum Layout {
 /// Encodes a route: in codec version 1 (without the split timestamp) at level 1, and in version 2 at level 2. Fails if
 /// [`Route::validate`] does.
 pub fn encode_route(route: &Route, settings: &Settings) -> Result<Bytes, Error> {
-    if settings.strategies.validation == Validation::Both {
-        route.validate()?;
-    }
+    route.validate()?;
     let mut out = Vec::with_capacity(encoded_len(route, settings.level));
     append(&mut out, route, settings.level);
     Ok(out.into())
@@ -35,7 +33,7 @@ pub fn encode_route(route: &Route, settings: &Settings) -> Result<Bytes, Error> 
 /// [`Route::validate`] runs last. Level 1 accepts only codec version 1. Level 2 also accepts version 2, and reads the
 /// known fields of later versions.
 pub fn decode_route(raw: &[u8], settings: &Settings) -> Result<Route, Error> {
-    let route = parse(raw, settings).map_err(|flaw| refused(flaw, settings))?;
+    let route = parse(raw, settings).map_err(refused)?;
     route.validate()?;
     Ok(route)
 }
@@ -87,14 +85,14 @@ fn parse(raw: &[u8], settings: &Settings) -> Result<Route, FieldError> {
     let state = cursor.byte("a state")?.into();
     let parent = cursor.number("the id of the parent, 8 bytes")?;
     let start = cursor.bytes("the length of start, at most that of the rest")?;
-    let end = end(&mut cursor, settings.strategies.open_end)?;
+    let end = end(&mut cursor)?;
     let split_at = match layout {
         Layout::First => 0,
         Layout::Second | Layout::Later => cursor.number("the timestamp of the split, 8 bytes")?,
     };
-    match (layout, settings.strategies.surplus) {
-        (Layout::Later, _) | (_, Surplus::Ignored) => {}
-        (Layout::First | Layout::Second, Surplus::Refused) => cursor.end()?,
+    match layout {
+        Layout::First | Layout::Second => cursor.end()?,
+        Layout::Later => {}
     }
     Ok(Route {
         id,
@@ -113,8 +111,7 @@ fn layout(cursor: &mut Cursor<'_>, level: Level) -> Result<Layout, FieldError> {
         Level::Two => "a codec version above 0",
     };
     let flaw = cursor.flaw(expected);
-    // An empty record does not count as a truncated field.
-    let codec = cursor.byte(expected).map_err(|_| flaw)?;
+    let codec = cursor.byte(expected)?;
     match (level, codec) {
         (Level::One | Level::Two, 1) => Ok(Layout::First),
         (Level::Two, 2) => Ok(Layout::Second),
@@ -123,23 +120,19 @@ fn layout(cursor: &mut Cursor<'_>, level: Level) -> Result<Layout, FieldError> {
     }
 }
 
-fn end<'a>(cursor: &mut Cursor<'a>, open_end: OpenEnd) -> Result<Option<&'a [u8]>, FieldError> {
+fn end<'a>(cursor: &mut Cursor<'a>) -> Result<Option<&'a [u8]>, FieldError> {
     let expected = "an end flag, 0 or 1";
     let flaw = cursor.flaw(expected);
-    match (cursor.byte(expected)?, open_end) {
-        (UNBOUNDED, OpenEnd::Unbounded) => Ok(None),
-        (UNBOUNDED, OpenEnd::Empty) => Ok(Some(&[])),
-        (BOUNDED, _) => cursor
+    match cursor.byte(expected)? {
+        UNBOUNDED => Ok(None),
+        BOUNDED => cursor
             .bytes("the length of end, at most that of the rest")
             .map(Some),
         _ => Err(flaw),
     }
 }
 
-fn refused(flaw: FieldError, settings: &Settings) -> Error {
-    if flaw.is_cut && settings.strategies.truncation == Truncation::EndOfInput {
-        return Error::EndOfInput;
-    }
+const fn refused(flaw: FieldError) -> Error {
     Error::InvalidRouteRecord {
         at: flaw.at,
         expected: flaw.expected,

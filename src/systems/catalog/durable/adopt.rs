@@ -3,12 +3,11 @@
 use serde::Serialize;
 
 use super::compare::reload_if_different;
-use super::read::table_info;
-use super::{Reading, Snapshot, Step};
+use super::{Reading, Snapshot, Step, swallow_stale};
 use crate::engine::{Engine, Next};
 use crate::error::Error;
+use crate::settings::Settings;
 use crate::store::Store;
-use crate::strategy::{Settings, StaleAfterSplit};
 
 /// The operation that loads a committed split into the engine. Its atomic steps are the two reads of the snapshot at
 /// the commit timestamp, and the update of the engine.
@@ -53,9 +52,9 @@ impl Adopting {
             Stage::Reading(reading) => read(reading, store, engine, settings),
             Stage::Applying(snapshot) => {
                 let applied = engine.apply_snapshot(snapshot.version, &snapshot.routes);
-                return done(applied, settings);
+                return Step::Done(swallow_stale(applied));
             }
-            Stage::TakingOver(next) => return done(engine.take_over(*next), settings),
+            Stage::TakingOver(next) => return Step::Done(swallow_stale(engine.take_over(*next))),
         };
         Step::go_on(next.map(Self))
     }
@@ -83,7 +82,7 @@ fn read<S: Store>(
     settings: &Settings,
 ) -> Result<Stage, Error> {
     let ts = reading.read_ts;
-    let Some(info) = table_info(store, ts, engine.table_id(), settings)? else {
+    let Some(info) = store.table_info(settings.level, ts, engine.table_id())? else {
         return reading.finish(store, settings).map(Stage::Applying);
     };
     if let Some(splits) = info.splits
@@ -93,7 +92,7 @@ fn read<S: Store>(
     }
     let snapshot = reading.finish(store, settings)?;
     // Another thread may have changed the routes before they were read.
-    let after = table_info(store, ts, Some(&info.id), settings);
+    let after = store.table_info(settings.level, ts, Some(&info.id));
     Ok(match after {
         Ok(Some(after)) if after.splits.is_some() => {
             let Snapshot {
@@ -102,13 +101,5 @@ fn read<S: Store>(
             Stage::TakingOver(Box::new(Next::read(version, routes, info.id)))
         }
         _ => Stage::Applying(snapshot),
-    })
-}
-
-/// Ends the operation with the result of the engine update. An engine that already has a newer table is not an error.
-fn done(applied: Result<(), Error>, settings: &Settings) -> Step<Adopting, ()> {
-    Step::Done(match (applied, settings.strategies.stale_after_split) {
-        (Err(Error::SnapshotVersionStale { .. }), StaleAfterSplit::Ignored) => Ok(()),
-        (applied, _) => applied,
     })
 }

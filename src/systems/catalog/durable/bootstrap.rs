@@ -4,12 +4,12 @@
 use serde::Serialize;
 
 use super::compare::reload_if_different;
-use super::{Reading, SavePlan, Saved, Snapshot, Step};
+use super::{Reading, SavePlan, Snapshot, Step};
 use crate::engine::{Engine, EngineRoute};
 use crate::error::Error;
 use crate::route::Route;
+use crate::settings::Settings;
 use crate::store::Store;
-use crate::strategy::{LateBootstrap, Settings};
 
 /// A bootstrap in progress. Its atomic steps are the two reads of a snapshot, preparing the save (from the engine's
 /// current routes), committing it, the two reads of a competing node's save, and the update of the engine.
@@ -76,18 +76,17 @@ impl Bootstrapping {
             Stage::Reading(reading) => reading.finish(store, settings).map(Stage::Found),
             Stage::Found(found) if found.is_unseeded() => {
                 // An empty first table would replace the routes of every node that starts later (H5).
-                if engine.routes().is_empty() && engine.fixes().skips_empty_seed {
+                if engine.routes().is_empty() {
                     return Step::Done(Ok(found));
                 }
                 match SavePlan::prepare(store, settings, 0, seed(engine.routes())) {
                     Ok(plan) => Ok(Stage::Saving(plan)),
-                    Err(error) => late(error, settings),
+                    Err(error) => late(error),
                 }
             }
-            Stage::Saving(plan) => match plan.advance(store, settings) {
-                Step::Next(plan) => Ok(Stage::Saving(plan)),
-                Step::Done(Ok(saved)) => Ok(Stage::Applying(snapshot_of(saved))),
-                Step::Done(Err(error)) => late(error, settings),
+            Stage::Saving(plan) => match plan.apply(store, settings) {
+                Ok(saved) => Ok(Stage::Applying(saved.into_snapshot())),
+                Err(error) => late(error),
             },
             Stage::Late => Reading::begin(store).map(Stage::LateReading),
             Stage::LateReading(reading) => match reading.finish(store, settings) {
@@ -120,7 +119,7 @@ impl Bootstrapping {
 }
 
 /// Converts an engine's routes to descriptors with the ids 1, 2, 3 and so on.
-fn seed(routes: &[EngineRoute]) -> Vec<Route> {
+pub(crate) fn seed(routes: &[EngineRoute]) -> Vec<Route> {
     let routes = (1..).zip(routes).map(|(id, route)| Route {
         state: route.state,
         ..Route::new(id, route.start.clone(), route.end.clone(), route.group)
@@ -128,17 +127,9 @@ fn seed(routes: &[EngineRoute]) -> Vec<Route> {
     routes.collect()
 }
 
-fn late(error: Error, settings: &Settings) -> Result<Stage, Error> {
-    match (error, settings.strategies.late_bootstrap) {
-        (Error::VersionMismatch { .. }, LateBootstrap::Adopts) => Ok(Stage::Late),
-        (error, _) => Err(error),
-    }
-}
-
-fn snapshot_of(saved: Saved) -> Snapshot {
-    Snapshot {
-        version: saved.version,
-        routes: saved.routes,
-        read_ts: saved.commit_ts,
+fn late(error: Error) -> Result<Stage, Error> {
+    match error {
+        Error::VersionMismatch { .. } => Ok(Stage::Late),
+        error => Err(error),
     }
 }

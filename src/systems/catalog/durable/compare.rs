@@ -6,14 +6,13 @@
 use std::cmp::Ordering;
 
 use super::deltas::changes_at;
-use super::read::table_info;
 use super::{Changes, Reading, Snapshot, routes_at};
 use crate::engine::Engine;
 use crate::error::Error;
 use crate::keys;
+use crate::settings::{Level, Settings};
 use crate::store::Store;
 use crate::store::summary::TableId;
-use crate::strategy::{Level, Settings};
 
 /// How an engine relates to the catalog.
 pub(super) enum Comparison {
@@ -61,7 +60,7 @@ pub(super) fn reload_if_different<S: Store>(
     engine: &mut Engine,
     settings: &Settings,
 ) -> Result<Option<Snapshot>, Error> {
-    if !engine.fixes().reloads || engine.version() == 0 {
+    if engine.version() == 0 {
         return Ok(None);
     }
     let reading = Reading::begin(store)?;
@@ -81,7 +80,7 @@ fn compare_routes<S: Store>(
     settings: &Settings,
 ) -> Result<Comparison, Error> {
     // Take the id first: if the store is restored during the scan, the id is void.
-    let info = table_info(store, ts, engine.mirrored(), settings)?;
+    let info = store.table_info(settings.level, ts, engine.mirrored())?;
     let splits = info.as_ref().and_then(|info| info.splits.as_ref());
     if splits.is_some_and(Vec::is_empty) {
         return Ok(Comparison::Follows);

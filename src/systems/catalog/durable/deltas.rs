@@ -10,8 +10,8 @@ use crate::delta::Delta;
 use crate::error::Error;
 use crate::keys;
 use crate::limits::{DELTA_WINDOW, MOST_DELETED};
+use crate::settings::Settings;
 use crate::store::{Mutation, Store};
-use crate::strategy::{CleanUp, LogRead, Settings};
 
 /// The result of reading the delta log (spec 13.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -57,11 +57,7 @@ pub fn delta_mutations<S: Store>(
     ];
     if old != 0 {
         let left = (old..new).map(|version| Mutation::delete(keys::delta(version)));
-        let most = match settings.strategies.clean_up {
-            CleanUp::Bounded => MOST_DELETED,
-            CleanUp::Unbounded => usize::MAX,
-        };
-        mutations.extend(left.take(most));
+        mutations.extend(left.take(MOST_DELETED));
     }
     Ok(mutations)
 }
@@ -112,11 +108,7 @@ pub(super) fn changes_at<S: Store>(
         return reading.finish(store, settings).map(Changes::Reset);
     }
     let last = durable.min(cursor.saturating_add(limit));
-    let first = match settings.strategies.log_read {
-        LogRead::All => cursor + 1,
-        LogRead::Newest => last,
-    };
-    let deltas = (first..=last).map(|version| delta_at(store, version, ts, settings));
+    let deltas = (cursor + 1..=last).map(|version| delta_at(store, version, ts, settings));
     let deltas = deltas.collect::<Result<_, _>>()?;
     Ok(Changes::Deltas(deltas))
 }

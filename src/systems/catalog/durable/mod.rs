@@ -5,24 +5,26 @@
 
 mod adopt;
 mod bootstrap;
+mod commit;
 mod compare;
 mod deltas;
-mod faulty;
 mod read;
 mod save;
 mod split;
 mod sync;
 
 pub use adopt::Adopting;
+#[cfg(feature = "trace")]
+pub(crate) use bootstrap::seed;
 pub use bootstrap::{BootstrapStep, Bootstrapping};
 pub use deltas::{Changes, changes_since, delta_floor, delta_mutations};
 pub use read::{
     Reading, next_route_id, next_route_id_at, routes_at, snapshot, snapshot_at, version, version_at,
 };
-pub use save::{SavePlan, SaveStep, Saved};
+pub use save::{SavePlan, Saved};
 use serde::Serialize;
 pub(crate) use split::halves;
-pub use split::{Split, SplitPlan, SplitStep};
+pub use split::{Split, SplitPlan};
 pub use sync::{Follower, SyncStep, Syncing};
 
 use super::error::Error;
@@ -84,5 +86,13 @@ impl<T, R> Step<T, R> {
                 Self::Done(result) => return result,
             }
         }
+    }
+}
+
+/// Ignores the error that the engine already has a newer table.
+pub(crate) fn swallow_stale(applied: Result<(), Error>) -> Result<(), Error> {
+    match applied {
+        Err(Error::SnapshotVersionStale { .. }) => Ok(()),
+        applied => applied,
     }
 }

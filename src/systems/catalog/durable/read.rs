@@ -9,9 +9,9 @@ use crate::codec::{decode_next_route_id, decode_route, decode_version};
 use crate::error::Error;
 use crate::keys::{self, route as route_key, route_id};
 use crate::route::{self, Route};
+use crate::settings::Settings;
 use crate::store::summary::{TableId, TableInfo};
 use crate::store::{KeyRange, Pair, Store};
-use crate::strategy::{Settings, Strategies};
 
 const ROUTES: KeyRange<'static> = KeyRange::new(keys::ROUTE_PREFIX, Some(keys::ROUTE_END));
 
@@ -158,21 +158,17 @@ provable!(
     }
 );
 
-/// Returns the store's summary of the routes at `ts`. Returns `None` if any defect is enabled, since a record that the
-/// summary accepts may then be invalid.
+/// Returns the store's summary of the routes at `ts`.
 ///
 /// # Errors
 /// `ReadTsCompacted`.
-pub(super) fn table_info<S: Store>(
+fn table_info<S: Store>(
     store: &S,
     ts: u64,
     from: Option<&TableId>,
     settings: &Settings,
 ) -> Result<Option<TableInfo>, Error> {
-    match settings.strategies == Strategies::CORRECT {
-        true => store.table_info(settings.level, ts, from),
-        false => Ok(None),
-    }
+    store.table_info(settings.level, ts, from)
 }
 
 /// Returns the stored next route id, if there is one.

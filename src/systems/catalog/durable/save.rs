@@ -5,15 +5,16 @@ use std::sync::Arc;
 use concord_base::provable;
 use serde::Serialize;
 
+use super::commit::Commit;
 use super::read::{routes_at, stored_next_id_at, version_at};
-use super::{Step, delta_mutations};
+use super::{Snapshot, delta_mutations};
 use crate::codec::{encode_number, encode_route};
 use crate::delta::Delta;
 use crate::error::Error;
 use crate::keys::{NEXT_ROUTE_ID, VERSION, route as route_key};
 use crate::route::{self, Route};
-use crate::store::{Commit, CommitAt, CommitStep, Mutation, Store};
-use crate::strategy::{Admission, Counter, Level, Neighbours, Retired, Settings};
+use crate::settings::{Admission, Level, Settings};
+use crate::store::{CommitAt, Mutation, Store};
 
 /// A save that is validated and prepared (spec 6.2, steps 1 to 12), but not yet written.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -35,8 +36,16 @@ pub struct Saved {
     pub commit_ts: u64,
 }
 
-/// The state of a save after a step.
-pub type SaveStep = Step<SavePlan, Saved>;
+impl Saved {
+    /// Returns the saved table, as a read at the commit timestamp would.
+    pub(crate) fn into_snapshot(self) -> Snapshot {
+        Snapshot {
+            version: self.version,
+            routes: self.routes,
+            read_ts: self.commit_ts,
+        }
+    }
+}
 
 impl SavePlan {
     /// Validates and prepares a save that replaces catalog version `expected` with `routes` (spec 6.2, steps 1 to 12).
@@ -68,11 +77,7 @@ impl SavePlan {
         let counter = counter.max(route::floor(&existing)?);
         let by_id = ById::new(&existing);
         refuse_retired(&desired, &by_id, counter, settings)?;
-        let floor = route::floor(&desired)?;
-        let counter = match settings.strategies.counter {
-            Counter::Raised => counter.max(floor),
-            Counter::Recomputed => floor,
-        };
+        let counter = counter.max(route::floor(&desired)?);
 
         let mut mutations = Vec::new();
         let kept = ById::new(&desired);
@@ -90,11 +95,10 @@ impl SavePlan {
         }
         mutations.extend(put_numbers(next_version, counter));
 
-        let at = CommitAt::After(min_commit_ts);
         Ok(Self {
             expected,
             routes: Arc::new(desired),
-            commit: Commit::new(mutations.into(), read_ts, at),
+            commit: Commit::new(mutations.into(), read_ts, min_commit_ts),
         })
     }
 
@@ -134,48 +138,25 @@ impl SavePlan {
     pub fn pick_ts<S: Store>(&mut self, store: &S) -> Result<u64, Error> {
         let last = store.last_commit_ts()?;
         let picked = CommitAt::After(self.min_commit_ts()).choose(last)?;
-        // A variant that has fixed its timestamp (D2) keeps it.
-        if let CommitAt::After(at_least) = self.commit.at() {
-            let at = CommitAt::After(at_least.max(picked));
-            self.commit = self.commit.clone().with_at(at);
-        }
+        self.commit.delay_to(picked);
         Ok(picked)
     }
 
-    /// Takes the next step of committing the save (spec 6.2, steps 13 and 14). Without defects, there is only one step.
+    /// Commits the save in one atomic step (spec 6.2, steps 13 and 14).
     ///
     /// # Errors
-    /// The step can end with `VersionOverflow`, `VersionMismatch` if another change came first, or a store error.
-    pub fn advance<S: Store>(self, store: &mut S, settings: &Settings) -> SaveStep {
-        let Self {
-            expected,
-            routes,
-            commit,
-        } = self;
-        match commit.advance(store, &settings.strategies) {
-            CommitStep::Next(commit) => Step::Next(Self {
-                expected,
-                routes,
-                commit,
-            }),
-            CommitStep::Done(Ok(commit_ts)) => Step::Done(Ok(Saved {
-                version: expected + 1,
-                routes: Arc::unwrap_or_clone(routes),
+    /// `VersionOverflow`, `VersionMismatch` if another change came first, or a store error.
+    pub fn apply<S: Store>(self, store: &mut S, _settings: &Settings) -> Result<Saved, Error> {
+        let expected = self.expected;
+        match self.commit.apply(store) {
+            Ok(commit_ts) => Ok(Saved {
+                version: self.next_version(),
+                routes: Arc::unwrap_or_clone(self.routes),
                 commit_ts,
-            })),
-            CommitStep::Done(Err(Error::WriteConflict { .. })) => {
-                Step::Done(Err(Error::VersionMismatch { expected }))
-            }
-            CommitStep::Done(Err(error)) => Step::Done(Err(error)),
+            }),
+            Err(Error::WriteConflict { .. }) => Err(Error::VersionMismatch { expected }),
+            Err(error) => Err(error),
         }
-    }
-
-    /// Commits the save, running all remaining steps.
-    ///
-    /// # Errors
-    /// The errors of [`SavePlan::advance`].
-    pub fn apply<S: Store>(self, store: &mut S, settings: &Settings) -> Result<Saved, Error> {
-        Step::Next(self).finish(|plan| plan.advance(store, settings))
     }
 }
 
@@ -199,8 +180,7 @@ provable!(
 
 /// Rejects overlapping routes under strict admission (spec 6.2 step 2).
 fn refuse_overlap(desired: &[Route], settings: &Settings) -> Result<(), Error> {
-    let checked = settings.admission == Admission::Strict
-        && settings.strategies.neighbours == Neighbours::Checked;
+    let checked = settings.admission == Admission::Strict;
     match route::overlap(desired) {
         Some((left, right)) if checked => Err(Error::RouteOverlap {
             left: left.id,
@@ -217,8 +197,7 @@ fn refuse_retired(
     next: u64,
     settings: &Settings,
 ) -> Result<(), Error> {
-    let checked =
-        settings.admission == Admission::Strict && settings.strategies.retired == Retired::Refused;
+    let checked = settings.admission == Admission::Strict;
     let is_retired = |route: &&Route| route.id < next && existing.get(route.id).is_none();
     match desired.iter().find(is_retired) {
         Some(route) if checked => Err(Error::RouteIdRetired {

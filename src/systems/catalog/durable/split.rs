@@ -6,19 +6,17 @@ use bytes::Bytes;
 use concord_base::provable;
 use serde::Serialize;
 
+use super::commit::Commit;
 use super::read::{find_at, stored_next_id_at};
 use super::save::{put_numbers, put_route};
-use super::{Adopting, Reading, Step, delta_mutations, faulty};
+use super::{Adopting, Reading, delta_mutations};
 use crate::delta::{Change, Delta};
 use crate::engine::Engine;
 use crate::error::Error;
 use crate::keys::route as route_key;
-use crate::route::{Route, RouteState};
-use crate::store::{Commit, CommitAt, CommitStep, Mutation, Store};
-use crate::strategy::{Children, Level, Settings};
-
-/// The choice of a split's commit timestamp: the one after the store's last commit (spec 7).
-const AT: CommitAt = CommitAt::After(0);
+use crate::route::Route;
+use crate::settings::{Level, Settings};
+use crate::store::{CommitAt, Mutation, Store};
 
 /// A split that is planned, but not yet written.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -46,9 +44,6 @@ pub struct Split {
     /// The catalog version that the split created, even if the catalog has changed since (C5).
     pub version: u64,
 }
-
-/// The state of a split after a step.
-pub type SplitStep = Step<SplitPlan, Split>;
 
 impl SplitPlan {
     /// Plans the split of a route at `key` (spec 7), with all reads at one timestamp. O(log n) in the number of routes
@@ -85,54 +80,42 @@ impl SplitPlan {
         self.commit.as_ref().map_or(&[], Commit::mutations)
     }
 
-    /// Takes the next step of committing the split. There is only one step, unless a defect is enabled at level 1.
+    /// Commits the split in one atomic step, at the timestamp after the store's last commit (spec 7).
     ///
     /// # Errors
-    /// The step can end with `VersionOverflow`, an error of [`delta_mutations`] (level 2), `CatalogConflict` if another
-    /// change came first, or a store error.
-    pub fn advance<S: Store>(self, store: &mut S, settings: &Settings) -> SplitStep {
+    /// `VersionOverflow`, an error of [`delta_mutations`] (level 2), `CatalogConflict` if another change came first,
+    /// or a store error.
+    pub fn commit<S: Store>(self, store: &mut S, settings: &Settings) -> Result<Split, Error> {
         let expected = self.expected;
-        match self.step(store, settings) {
-            Step::Done(Err(Error::WriteConflict { .. })) => {
-                Step::Done(Err(Error::CatalogConflict { expected }))
+        let written = match &self.commit {
+            Some(commit) => commit.apply(store),
+            None => store.apply_built(self.read_ts, CommitAt::After(0), |store, commit_ts| {
+                self.batch(store, settings, commit_ts)
+            }),
+        };
+        match written {
+            Ok(commit_ts) => {
+                let split_at = self.commit.is_none().then_some(commit_ts);
+                Ok(self.committed(commit_ts, split_at))
             }
-            step => step,
+            Err(Error::WriteConflict { .. }) => Err(Error::CatalogConflict { expected }),
+            Err(error) => Err(error),
         }
     }
 
     /// Commits the split, and updates the node's engine.
     ///
     /// # Errors
-    /// An error of [`SplitPlan::advance`], or of [`Split::adopt`], in which case the split is already durable (H15).
+    /// An error of [`SplitPlan::commit`], or of [`Split::adopt`], in which case the split is already durable (H15).
     pub fn apply<S: Store>(
         self,
         store: &mut S,
         engine: &mut Engine,
         settings: &Settings,
     ) -> Result<Split, Error> {
-        let split = Step::Next(self).finish(|plan| plan.advance(store, settings))?;
+        let split = self.commit(store, settings)?;
         split.adopt(store, engine, settings)?;
         Ok(split)
-    }
-
-    fn step<S: Store>(mut self, store: &mut S, settings: &Settings) -> SplitStep {
-        let Some(commit) = self.commit.take() else {
-            let committed = store.apply_built(self.read_ts, AT, |store, commit_ts| {
-                self.batch(store, settings, commit_ts)
-            });
-            return Step::Done(
-                committed.map(|commit_ts| self.committed(commit_ts, Some(commit_ts))),
-            );
-        };
-        match commit.advance(store, &settings.strategies) {
-            CommitStep::Next(commit) => Step::Next(Self {
-                commit: Some(commit),
-                ..self
-            }),
-            CommitStep::Done(committed) => {
-                Step::Done(committed.map(|commit_ts| self.committed(commit_ts, None)))
-            }
-        }
     }
 
     /// Builds the split's mutations at level 2: the route changes and their delta (spec 13.8).
@@ -144,9 +127,8 @@ impl SplitPlan {
     ) -> Result<Vec<Mutation>, Error> {
         let children = self.children_at(Some(commit_ts));
         let mut mutations = self.route_mutations(&children, settings)?;
-        if let Some(delta) = faulty::written(self.delta(children), settings) {
-            mutations.extend(delta_mutations(store, self.read_ts, &delta, settings)?);
-        }
+        let delta = self.delta(children);
+        mutations.extend(delta_mutations(store, self.read_ts, &delta, settings)?);
         Ok(mutations)
     }
 }
@@ -185,20 +167,16 @@ provable!(
                 let parent = parent.ok_or(Error::UnknownRoute { route_id })?;
                 refuse_outside(&parent, &key)?;
                 let id = allocate_id(version, largest_id, stored_next_id_at(store, read_ts)?)?;
-                let state = match settings.strategies.children {
-                    Children::Inherit => parent.state,
-                    Children::Active => RouteState::Active,
-                };
                 let mut plan = Self {
                     expected,
                     read_ts,
                     route_id,
-                    children: Arc::new(children(&parent, id, key, state)),
+                    children: Arc::new(children(&parent, id, key)),
                     commit: None,
                 };
                 if settings.level == Level::One {
                     let mutations = plan.route_mutations(&plan.children, settings)?;
-                    plan.commit = Some(Commit::new(mutations.into(), plan.read_ts, AT));
+                    plan.commit = Some(Commit::new(mutations.into(), plan.read_ts, 0));
                 }
                 Ok(plan)
             }
@@ -281,12 +259,11 @@ provable!(
         }
 
         /// Returns the two child routes of splitting `parent` at `key`. A parent in any state can be split (H13).
-        fn children(parent: &Route, id: u64, key: Bytes, state: RouteState) -> [Route; 2] {
+        fn children(parent: &Route, id: u64, key: Bytes) -> [Route; 2] {
             let left = Route {
                 id,
                 end: Some(key.clone()),
                 parent: Some(parent.id),
-                state,
                 split_at: None,
                 ..parent.clone()
             };
@@ -305,5 +282,5 @@ provable!(
 pub(crate) fn halves(parent: &Route, key: Bytes, largest_id: u64) -> Result<[Route; 2], Error> {
     refuse_outside(parent, &key)?;
     let id = allocate_id(0, largest_id, None)?;
-    Ok(children(parent, id, key, parent.state))
+    Ok(children(parent, id, key))
 }

@@ -6,15 +6,15 @@ use serde::Serialize;
 
 use super::compare::{Comparison, compare};
 use super::deltas::changes_at;
-use super::{Changes, Reading, Snapshot, Step, faulty};
+use super::{Changes, Reading, Snapshot, Step, swallow_stale};
 use crate::delta::Delta;
 use crate::engine::Engine;
 use crate::error::Error;
 use crate::limits::DEFAULT_BATCH;
 use crate::route::Route;
+use crate::settings::{Level, Settings};
 use crate::store::Store;
 use crate::store::summary::TableId;
-use crate::strategy::{Level, Settings};
 
 /// A sync in progress. At level 1, its atomic steps read the version, read the routes at that timestamp if the version
 /// is newer, and update the engine. At level 2, they read the changes and apply one delta at a time.
@@ -153,12 +153,7 @@ impl Syncing {
         let next = match self.0 {
             Stage::Begun { batch } => begin(store, engine, batch, settings),
             Stage::UpToDate(_) => return Step::Done(Ok(())),
-            Stage::Reading(reading) => {
-                let reading = faulty::move_on(reading, store, settings);
-                reading
-                    .and_then(|reading| reading.finish(store, settings))
-                    .map(Stage::Applying)
-            }
+            Stage::Reading(reading) => reading.finish(store, settings).map(Stage::Applying),
             Stage::Applying(snapshot) => {
                 let applied = engine.apply_snapshot(snapshot.version, &snapshot.routes);
                 return Step::Done(swallow_stale(applied));
@@ -200,7 +195,7 @@ fn begin<S: Store>(
     settings: &Settings,
 ) -> Result<Stage, Error> {
     // Read the engine first: it can then be ahead of the reading only if the store has lost versions.
-    let copy = engine.to_engine().filter(|copy| copy.fixes().reloads);
+    let copy = engine.to_engine();
     let seen = copy
         .as_ref()
         .map_or_else(|| engine.version(), Engine::version);
@@ -224,12 +219,4 @@ fn begin<S: Store>(
             Changes::Deltas(deltas) => Stage::Advancing(deltas.into()),
         },
     })
-}
-
-/// Ignores the error that the engine already has a newer table.
-fn swallow_stale(applied: Result<(), Error>) -> Result<(), Error> {
-    match applied {
-        Err(Error::SnapshotVersionStale { .. }) => Ok(()),
-        applied => applied,
-    }
 }

@@ -9,10 +9,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Engine, EngineRoute, table};
+use super::{Engine, table};
 use crate::derived::Derived;
-use crate::route::RouteState;
-use crate::strategy::{HalfLoads, Halves, Level, SecondLook, Strategies};
+use crate::settings::Level;
 
 /// The divisor of the threshold that gives the further accesses for which a hot route waits for a key to split at.
 const WAIT: u64 = 16;
@@ -56,15 +55,10 @@ impl Engine {
     ///
     /// If `at` is out of bounds.
     pub fn split_if_due(&mut self, at: usize, load: u64, key: &[u8]) -> bool {
-        if !self.is_due(at, load, key) && !self.skips_second_look() {
+        if !self.is_due(at, load, key) {
             return false;
         }
-        let route = &self.routes[at];
-        let middle = if self.fixes.splits_at_access {
-            (route.start != key).then(|| Bytes::copy_from_slice(key))
-        } else {
-            second_key(route)
-        };
+        let middle = (self.routes[at].start != key).then(|| Bytes::copy_from_slice(key));
         self.split(at, middle)
     }
 
@@ -76,12 +70,8 @@ impl Engine {
         }
         // No route can be split at its start. If the load were reset at once, periodic accesses could meet the
         // threshold at the start every time.
-        let waits = self.fixes.splits_at_access && self.routes[at].start == key;
+        let waits = self.routes[at].start == key;
         !waits || load - self.threshold >= self.threshold / WAIT
-    }
-
-    fn skips_second_look(&self) -> bool {
-        self.settings.strategies.second_look == SecondLook::Skipped
     }
 
     /// Counts an access to `key`, and splits its route if the load reaches the threshold.
@@ -107,12 +97,14 @@ impl Engine {
     }
 
     /// Splits the route at index `at` at the key `middle`, and returns `true`. Without a key, only resets its load.
-    fn split(&mut self, at: usize, middle: Option<Bytes>) -> bool {
+    pub(crate) fn split(&mut self, at: usize, middle: Option<Bytes>) -> bool {
         match middle {
             Some(middle) => {
-                let halves = halves(&self.routes[at], middle, &self.settings.strategies);
+                let route = &self.routes[at];
+                let left = route.part(route.start.clone(), Some(middle.clone()));
+                let right = route.part(middle, route.end.clone());
                 self.origin = Derived::NONE;
-                Arc::make_mut(&mut self.routes).splice(at..=at, halves);
+                Arc::make_mut(&mut self.routes).splice(at..=at, [left, right]);
                 true
             }
             None => {
@@ -124,27 +116,4 @@ impl Engine {
             }
         }
     }
-}
-
-/// Returns the key after a route's start, or `None` if the route is unbounded or holds only one key.
-fn second_key(route: &EngineRoute) -> Option<Bytes> {
-    let key: Bytes = [&route.start[..], &[0]].concat().into();
-    (key < *route.end.as_ref()?).then_some(key)
-}
-
-/// Returns the parts of a route below and from `middle`.
-fn halves(route: &EngineRoute, middle: Bytes, how: &Strategies) -> [EngineRoute; 2] {
-    let of = |start: Bytes, end: Option<Bytes>| EngineRoute {
-        state: match how.halves {
-            Halves::Inherit => route.state,
-            Halves::Active => RouteState::Active,
-        },
-        load: match how.half_loads {
-            HalfLoads::Zero => 0,
-            HalfLoads::Kept => route.load,
-        },
-        ..route.part(start, end)
-    };
-    let left = of(route.start.clone(), Some(middle.clone()));
-    [left, of(middle, route.end.clone())]
 }

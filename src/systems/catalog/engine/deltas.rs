@@ -6,24 +6,31 @@ use std::sync::Arc;
 use super::{Engine, EngineRoute, table};
 use crate::delta::Delta;
 use crate::error::Error;
-use crate::strategy::DeltaBase;
 
 impl Engine {
     /// Applies a delta to the table. Does nothing if the engine is already at the delta's version. On failure, nothing
     /// changes. O(n log n).
     pub fn apply_delta(&mut self, delta: &Delta) -> Result<(), Error> {
+        self.apply_delta_to(Self::delta_base, delta)
+    }
+
+    /// Like [`Self::apply_delta`], and `base` selects the routes that the delta changes.
+    pub(crate) fn apply_delta_to(
+        &mut self,
+        base: fn(&Self) -> &[EngineRoute],
+        delta: &Delta,
+    ) -> Result<(), Error> {
         delta.validate()?;
         if !self.is_news(delta.version)? {
             return Ok(());
         }
-        let is_next = delta.previous == self.version;
-        if !is_next && self.settings.strategies.delta_base == DeltaBase::Checked {
+        if delta.previous != self.version {
             return Err(Error::EngineDeltaVersionGap {
                 previous: delta.previous,
                 engine: self.version,
             });
         }
-        let mut routes = changed(self.delta_base(), delta);
+        let mut routes = changed(base(self), delta);
         table::arrange(&mut routes)?;
         self.replace(delta.version, Arc::new(routes));
         Ok(())
@@ -34,7 +41,7 @@ impl Engine {
     fn delta_base(&self) -> &[EngineRoute] {
         let has_local_routes = || self.routes.iter().any(|route| route.id == 0);
         match self.history_current() {
-            Some(table) if self.fixes.replaces_ranges && has_local_routes() => &table.routes,
+            Some(table) if has_local_routes() => &table.routes,
             _ => &self.routes,
         }
     }

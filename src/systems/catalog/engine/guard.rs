@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::{Engine, EngineRoute, table};
 use crate::error::Error;
-use crate::strategy::Guard;
 
 impl Engine {
     /// Checks that `group` owns all `keys`, both at the catalog version that the transaction observed and at the
@@ -20,19 +19,13 @@ impl Engine {
         };
         let observed = self.history.groups_at(version);
         let observed = observed.ok_or(Error::Composed1VersionGcd { version })?;
-        let judges_by = self.settings.strategies.guard;
-        if judges_by != Guard::Current {
-            verify(&observed.routes, version, group, keys)?;
-        }
-        if judges_by == Guard::Observed {
-            return Ok(());
-        }
+        verify(&observed.routes, version, group, keys)?;
         let Some(current) = self.history.groups_at(self.version) else {
             return Ok(());
         };
         verify(&current.routes, self.version, group, keys)?;
         // After `update_route`, the engine routes by another table than its history has (H22).
-        if self.fixes.replaces_ranges && !Arc::ptr_eq(&current.routes, &self.routes) {
+        if !Arc::ptr_eq(&current.routes, &self.routes) {
             verify(&self.routes, self.version, group, keys)?;
         }
         Ok(())

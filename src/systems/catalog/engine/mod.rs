@@ -11,10 +11,10 @@ mod snapshot;
 mod splits;
 pub mod table;
 
+use std::fmt;
 use std::num::NonZeroU64;
 use std::ops::Range;
 use std::sync::Arc;
-use std::{fmt, mem};
 
 pub use access::Access;
 use bytes::Bytes;
@@ -26,8 +26,8 @@ use splits::Origin;
 pub use table::EngineRoute;
 
 use super::derived::Derived;
+use super::settings::{Level, Settings};
 use super::store::summary::TableId;
-use super::strategy::{Fixes, Level, Ring, Settings};
 
 /// How an [`Engine`] or a [`SharedEngine`](crate::shell::SharedEngine) starts. By default it is empty, and never splits a
 /// route by itself.
@@ -103,8 +103,6 @@ pub struct Engine {
     /// it survives hotspot splits.
     #[serde(skip)]
     confirmed: Derived<TableId>,
-    #[serde(skip)]
-    fixes: Fixes,
 }
 
 impl fmt::Debug for Engine {
@@ -145,18 +143,7 @@ impl Engine {
             history,
             origin: Derived::NONE,
             confirmed: Derived::NONE,
-            fixes: Fixes::ALL,
         }
-    }
-
-    /// Turns off the corrections that `fixes` lacks, as the replay of a trace of revision 1 needs.
-    #[must_use]
-    pub fn with_fixes(self, fixes: Fixes) -> Self {
-        Self { fixes, ..self }
-    }
-
-    pub(crate) const fn fixes(&self) -> Fixes {
-        self.fixes
     }
 
     /// Returns the engine's settings.
@@ -195,14 +182,14 @@ impl Engine {
     /// Like [`Self::update_route`], for a caller that keeps data beside each route. Returns the former indices of the routes
     /// that were replaced.
     pub fn register(&mut self, route: EngineRoute) -> Range<usize> {
+        table::assign(self.routes_mut(), route)
+    }
+
+    /// Returns the routes for a local change, after which they equal no durable table.
+    pub(crate) fn routes_mut(&mut self) -> &mut Vec<EngineRoute> {
         self.origin = Derived::NONE;
         self.confirmed = Derived::NONE;
-        let routes = Arc::make_mut(&mut self.routes);
-        if self.fixes.replaces_ranges {
-            table::assign(routes, route)
-        } else {
-            table::register(routes, route, self.settings.strategies.equal_starts)
-        }
+        Arc::make_mut(&mut self.routes)
     }
 
     /// Returns the route that owns `key` (spec 8). O(log n).
@@ -228,14 +215,12 @@ impl Engine {
 
     /// Installs a validated table, and records it in the history (spec 13.6).
     fn replace(&mut self, version: u64, routes: Arc<Vec<EngineRoute>>) {
-        let before = mem::replace(&mut self.routes, routes);
+        self.routes = routes;
         self.origin = Derived::NONE;
         self.confirmed = Derived::NONE;
         self.version = version;
-        match (self.settings.level, self.settings.strategies.ring) {
-            (Level::One, _) => {}
-            (Level::Two, Ring::Installed) => self.history.record(version, &self.routes),
-            (Level::Two, Ring::Replaced) => self.history.record(version, &before),
+        if self.settings.level == Level::Two {
+            self.history.record(version, &self.routes);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::snapshot::validated;
 use super::{Engine, EngineRoute, History};
 use crate::derived::Derived;
 use crate::durable::Snapshot;
@@ -35,7 +36,7 @@ impl Engine {
         if self.version != seen && !self.is_news(snapshot.version)? {
             return Ok(());
         }
-        let routes = self.validated(&snapshot.routes)?;
+        let routes = validated(&snapshot.routes)?;
         self.history = History::default();
         self.replace(snapshot.version, Arc::new(routes));
         Ok(())

@@ -7,7 +7,6 @@ use serde::Serialize;
 use super::{Engine, EngineRoute, table};
 use crate::error::Error;
 use crate::route::{Route, validate_each};
-use crate::strategy::{Overlapping, Recheck, Stale};
 
 /// A snapshot's route table that is validated, but not yet installed in the engine.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -39,26 +38,15 @@ impl Engine {
         if !self.is_news(version)? {
             return Ok(None);
         }
-        let routes = self.validated(routes)?;
+        let routes = validated(routes)?;
         Ok(Some(Prepared { version, routes }))
-    }
-
-    /// Validates and sorts the routes of a snapshot (spec 8, steps 2 and 3).
-    pub(super) fn validated(&self, routes: &[Route]) -> Result<Vec<EngineRoute>, Error> {
-        validate_each(routes, |route_id| Error::SnapshotDuplicateId { route_id })?;
-        let mut routes: Vec<EngineRoute> = routes.iter().map(EngineRoute::from).collect();
-        let arranged = table::arrange(&mut routes);
-        if self.settings.strategies.overlapping == Overlapping::Refused {
-            arranged?;
-        }
-        Ok(routes)
     }
 
     /// Installs a prepared table with all loads at 0, after checking its version again (spec 8, step 4). O(1), plus
     /// freeing the old table.
     pub fn install(&mut self, prepared: Prepared) -> Result<(), Error> {
         let Prepared { version, routes } = prepared;
-        if self.settings.strategies.recheck == Recheck::Skipped || self.is_news(version)? {
+        if self.is_news(version)? {
             self.replace(version, Arc::new(routes));
         }
         Ok(())
@@ -74,7 +62,7 @@ impl Engine {
 
     /// Returns whether `version` is newer than the engine's. Fails if it is older.
     pub(super) fn is_news(&self, version: u64) -> Result<bool, Error> {
-        if version < self.version && self.settings.strategies.stale == Stale::Refused {
+        if version < self.version {
             return Err(Error::SnapshotVersionStale {
                 version,
                 engine: self.version,
@@ -82,4 +70,12 @@ impl Engine {
         }
         Ok(version != self.version)
     }
+}
+
+/// Validates and sorts the routes of a snapshot (spec 8, steps 2 and 3).
+pub(super) fn validated(routes: &[Route]) -> Result<Vec<EngineRoute>, Error> {
+    validate_each(routes, |route_id| Error::SnapshotDuplicateId { route_id })?;
+    let mut routes: Vec<EngineRoute> = routes.iter().map(EngineRoute::from).collect();
+    table::arrange(&mut routes)?;
+    Ok(routes)
 }

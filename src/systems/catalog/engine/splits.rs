@@ -11,7 +11,6 @@ use crate::derived::Derived;
 use crate::error::Error;
 use crate::route::Route;
 use crate::store::summary::{Halves, TableId};
-use crate::strategy::Strategies;
 
 /// Identifies the durable table that an engine's route list equals, apart from access counts.
 #[derive(Clone, Debug)]
@@ -124,8 +123,7 @@ impl Engine {
             } => {
                 // Drop this reference, so that an unshared list is changed in place.
                 drop(mem::take(&mut self.routes));
-                // Faulty strategies may not record the new table, or may have overlapping routes.
-                if !has_loads && self.settings.strategies == Strategies::CORRECT {
+                if !has_loads {
                     self.history.note_splits(&before, &splits);
                 }
                 change(Arc::make_mut(&mut before), &splits, has_loads);

@@ -8,7 +8,6 @@ use serde::Serialize;
 use crate::error::Error;
 use crate::limits::DEFAULT_GROUP;
 use crate::route::{Route, RouteState};
-use crate::strategy::EqualStarts;
 
 /// A route in an engine's table: a key range, its owning group and its access count (spec 1.1).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -114,21 +113,6 @@ pub(super) fn assign(routes: &mut Vec<EngineRoute>, new: EngineRoute) -> Range<u
     };
     routes.splice(first..behind, below.into_iter().chain([new]).chain(above));
     first..behind
-}
-
-/// Inserts a route where appending it and sorting by start would put it, and returns the empty range at that index.
-/// The route hides the rest of a wider one from lookups (H1).
-pub(super) fn register(
-    routes: &mut Vec<EngineRoute>,
-    new: EngineRoute,
-    order: EqualStarts,
-) -> Range<usize> {
-    let at = match order {
-        EqualStarts::Stable => routes.partition_point(|route| route.start <= new.start),
-        EqualStarts::Reversed => routes.partition_point(|route| route.start < new.start),
-    };
-    routes.insert(at, new);
-    at..at
 }
 
 /// Replaces a route of the list with its halves.

@@ -81,11 +81,6 @@ pub enum StoreCall {
     Checkpoint,
     /// Restores the store to the last checkpoint. Ignored if there is none.
     Rollback,
-    /// Lowers the store's last commit timestamp, as if a crash had lost it (C4). Used only by defective variants.
-    LoseWatermark {
-        /// The new last commit timestamp. Ignored unless it is below the current one.
-        to: u64,
-    },
 }
 
 /// An output of the catalog's state machine: the result of an operation or of a store call.

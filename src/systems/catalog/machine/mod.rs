@@ -12,8 +12,8 @@ use serde::Serialize;
 pub use step::StateLayout;
 
 use crate::engine::Engine;
+use crate::settings::Settings;
 use crate::store::Memory;
-use crate::strategy::{Fixes, Settings};
 use crate::task::Task;
 
 /// An in-memory store, its nodes and their operations in progress. A step shares unchanged parts with the previous
@@ -25,8 +25,6 @@ pub struct State {
     checkpoint: Option<Arc<Memory>>,
     /// The nodes; `None` while a node is down.
     nodes: Vec<Option<Arc<Node>>>,
-    #[serde(skip)]
-    fixes: Fixes,
 }
 
 /// A running node.
@@ -43,17 +41,10 @@ impl State {
     pub fn new(settings: Settings, nodes: u8) -> Self {
         Self {
             settings,
-            store: Arc::new(Memory::with_defects(settings.strategies)),
+            store: Arc::default(),
             checkpoint: None,
             nodes: vec![None; usize::from(nodes)],
-            fixes: Fixes::ALL,
         }
-    }
-
-    /// Returns a state whose nodes start with only these corrections.
-    #[must_use]
-    pub fn with_fixes(self, fixes: Fixes) -> Self {
-        Self { fixes, ..self }
     }
 
     /// Returns the store.
@@ -80,10 +71,6 @@ impl State {
 impl StateLayout for State {
     fn settings(&self) -> &Settings {
         &self.settings
-    }
-
-    fn fixes(&self) -> Fixes {
-        self.fixes
     }
 
     fn store_mut(&mut self) -> &mut Arc<Memory> {

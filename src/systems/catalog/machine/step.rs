@@ -10,19 +10,14 @@ use super::message::{Input, Output, StoreCall};
 use crate::durable::Step;
 use crate::engine::{Engine, EngineOptions};
 use crate::error::Error;
-use crate::store::{CommitAt, Memory, Store, faulty};
-use crate::strategy::{Fixes, Settings};
+use crate::settings::Settings;
+use crate::store::{CommitAt, Memory, Store};
 use crate::task::Task;
 
 /// Access to the fields of a [`State`](super::State), so that a model can store each one separately.
 pub trait StateLayout: Sized {
     /// Returns the settings of the store and the nodes.
     fn settings(&self) -> &Settings;
-
-    /// Returns the corrections with which engines start.
-    fn fixes(&self) -> Fixes {
-        Fixes::ALL
-    }
 
     /// Returns the store.
     fn store_mut(&mut self) -> &mut Arc<Memory>;
@@ -46,7 +41,7 @@ pub trait StateLayout: Sized {
                     split_threshold: NonZeroU64::new(threshold),
                     ..EngineOptions::default()
                 };
-                let engine = Engine::new(*self.settings(), options).with_fixes(self.fixes());
+                let engine = Engine::new(*self.settings(), options);
                 if let Some(node @ None) = self.node_mut(node) {
                     *node = Some(Arc::new(Node {
                         engine: Arc::new(engine),
@@ -136,10 +131,6 @@ fn call_store(core: &mut impl StateLayout, call: StoreCall) -> Option<Result<(),
         StoreCall::Rollback => {
             let checkpoint = core.checkpoint_mut().clone()?;
             core.store_mut().rollback(&checkpoint)
-        }
-        StoreCall::LoseWatermark { to } => {
-            faulty::lose_watermark(Arc::make_mut(store), to);
-            Ok(())
         }
     })
 }

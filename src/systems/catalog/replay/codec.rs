@@ -8,7 +8,7 @@ use super::json::{self, bytes, hex, read_delta, read_route, read_routes};
 use super::{Fields, StepResult};
 use crate::delta::Delta;
 use crate::route::floor;
-use crate::strategy::{Level, Settings};
+use crate::settings::{Level, Settings};
 use crate::{Route, codec, keys};
 
 /// A trace operation that builds or parses a store key or record, and needs no node or store.

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::json::{self, bytes, int, read_delta};
 use super::node::{Read, call};
 use crate::Store;
-use crate::durable::{self, Changes};
-use crate::strategy::Level;
+use crate::durable::{self, Changes, Follower as _};
+use crate::settings::Level;
 
 /// Returns the argument parser for `op`, if it is an operation of level 2 and `level` is 2.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
@@ -49,7 +49,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
         "apply_delta" => |of, _| {
             let delta = read_delta(of)?;
             call(move |node, _, _| {
-                node.engine.apply_delta(&delta)?;
+                node.apply_delta(&delta)?;
                 Ok(Value::Null)
             })
         },
@@ -74,7 +74,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
             let observed = of.read("observed_version", nullable_u64)?;
             let keys = of.read("keys", Args::hexes)?;
             call(move |node, _, _| {
-                node.engine.verify_commit(group, observed, &keys)?;
+                node.verify_commit(group, observed, &keys)?;
                 Ok(Value::Null)
             })
         },

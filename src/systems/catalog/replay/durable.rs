@@ -8,8 +8,8 @@ use super::json::{self, bytes, read_routes};
 use super::node::{Node, Plan, Read, call, plan};
 use super::store::Shared;
 use super::{Fields, StepResult};
-use crate::durable::Bootstrapping;
-use crate::strategy::{Level, Settings};
+use crate::durable::Snapshot;
+use crate::settings::{Level, Settings};
 use crate::{Error, Route, SavePlan, SplitPlan, durable};
 
 /// The arguments of a save.
@@ -121,7 +121,10 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
             })
         },
         ("bootstrap", _) => |_, _| {
-            call(|node, shared, settings| bootstrap(Bootstrapping::begin(), node, shared, settings))
+            call(|node, shared, settings| {
+                let found = durable::snapshot(&shared.store, settings)?;
+                bootstrap(found, node, shared, settings)
+            })
         },
         ("bootstrap_read", _) => |of, level| {
             let name = plan(of)?;
@@ -129,7 +132,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
                 let found = durable::snapshot(&shared.store, settings)?;
                 let mut result = json::snapshot(&found, level);
                 result["will_seed"] = found.is_unseeded().into();
-                node.keep(name, Plan::Bootstrap(Bootstrapping::from_snapshot(found)));
+                node.keep(name, Plan::Bootstrap(found));
                 Ok(result)
             })
         },
@@ -185,9 +188,9 @@ impl Plan {
         }
     }
 
-    fn bootstrap(self) -> Result<Bootstrapping, Self> {
+    fn bootstrap(self) -> Result<Snapshot, Self> {
         match self {
-            Self::Bootstrap(plan) => Ok(plan),
+            Self::Bootstrap(found) => Ok(found),
             other => Err(other),
         }
     }
@@ -208,7 +211,8 @@ fn apply_split(
     shared: &mut Shared,
     settings: &Settings,
 ) -> StepResult {
-    let split = plan.apply(&mut shared.store, &mut node.engine, settings)?;
+    let split = plan.commit(&mut shared.store, settings)?;
+    node.adopt(&split, &shared.store, settings)?;
     Ok(json!({
         "commit_ts": split.commit_ts,
         "left": json::route(&split.left, settings.level),
@@ -218,11 +222,11 @@ fn apply_split(
 }
 
 fn bootstrap(
-    plan: Bootstrapping,
+    found: Snapshot,
     node: &mut Node,
     shared: &mut Shared,
     settings: &Settings,
 ) -> StepResult {
-    let found = plan.finish(&mut shared.store, &mut node.engine, settings)?;
+    let found = node.bootstrap(found, &mut shared.store, settings)?;
     Ok(json!({"routes": json::routes(&found.routes, settings.level), "version": found.version}))
 }

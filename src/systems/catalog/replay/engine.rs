@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::json::{self, bytes, nullable_bytes, read_routes};
 use super::node::{Plan, Read, call, plan};
-use crate::strategy::Level;
+use crate::settings::Level;
 
 /// Returns the argument parser for `op`, if it is an engine operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
@@ -16,7 +16,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
             let end = of.read("end", nullable_bytes)?;
             let group = of.read("group_id", Args::u64)?;
             call(move |node, _, _| {
-                node.engine.update_route(start, end, group);
+                node.update_route(start, end, group);
                 Ok(Value::Null)
             })
         },
@@ -49,7 +49,13 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
         ("record_access", Level::One) => |of, _| {
             let key = of.read("key", bytes)?;
             call(move |node, _, _| {
-                node.engine.record_access(&key);
+                if node
+                    .engine
+                    .access_begin(&key)
+                    .is_some_and(|access| access.hot)
+                {
+                    node.access_finish(&key);
+                }
                 Ok(Value::Null)
             })
         },
@@ -70,7 +76,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
             let name = plan(of)?;
             call(move |node, _, _| {
                 let key = node.take(name, Plan::access)?;
-                node.engine.access_finish(&key);
+                node.access_finish(&key);
                 Ok(Value::Null)
             })
         },

@@ -10,8 +10,8 @@ use crate::delta::{Change, ChangeKind, Delta};
 use crate::durable::Snapshot;
 use crate::engine::{EngineRoute, Table};
 use crate::route::{Route, unless_zero};
+use crate::settings::Level;
 use crate::store::{Mutation, Op};
-use crate::strategy::Level;
 
 /// Reads a required field that is a byte string or null.
 pub(super) fn nullable_bytes(args: &Args<'_>, field: &str) -> Result<Option<Bytes>, Flaw> {

@@ -7,6 +7,7 @@ mod durable;
 mod engine;
 mod json;
 mod node;
+mod revision;
 mod store;
 mod watcher;
 
@@ -16,32 +17,20 @@ use std::io::{self, BufRead, Seek};
 use code::Code;
 use concord_trace::{Answer, Args, Exact, Flaw, Interpreter, Replayed, Vocabulary};
 use node::{Call, Nodes};
+use revision::Revision;
 use serde_json::Value;
 use smol_str::SmolStr;
 use store::Shared;
 
-use crate::strategy::{Admission, Fixes, Level, Settings, Strategies};
+use crate::settings::{Admission, Level, Settings};
 
-/// Replays a trace on the correct code. Memory grows with the store, its checkpoints, the engines and the pending
+/// Replays a trace. Memory grows with the store, its checkpoints, the engines and the pending
 /// operations, not with the length of the trace.
 ///
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    replay_with_defects(source, Strategies::CORRECT)
-}
-
-/// Replays a trace with the defects in `strategies`, to see whether the trace distinguishes them from the correct code.
-///
-/// # Errors
-/// If reading `source` fails.
-pub fn replay_with_defects(
-    source: impl BufRead + Seek,
-    strategies: Strategies,
-) -> io::Result<Replayed> {
-    concord_trace::replay(source, |words: &TraceConfig| {
-        Ok(Replay::new(words, strategies))
-    })
+    concord_trace::replay(source, |words: &TraceConfig| Ok(Replay::new(words)))
 }
 
 /// The configuration in a trace's header, which determines how its steps are parsed (spec 15.1).
@@ -49,7 +38,7 @@ pub fn replay_with_defects(
 struct TraceConfig {
     level: Level,
     admission: Admission,
-    fixes: Fixes,
+    revision: Revision,
     /// The index of each declared node.
     nodes: BTreeMap<SmolStr, usize>,
 }
@@ -88,15 +77,15 @@ impl Vocabulary for TraceConfig {
             _ => Level::Two,
         };
         let revision = config.optional("revision", |args, name| args.integer(name, 1..=2_u8))?;
-        let fixes = match revision {
-            Some(2) => Fixes::ALL,
-            _ => Fixes::NONE,
+        let revision = match revision {
+            Some(2) => Revision::Two,
+            _ => Revision::One,
         };
         let nodes = read_nodes(config)?;
         Ok(Self {
             level,
             admission,
-            fixes,
+            revision,
             nodes,
         })
     }
@@ -150,16 +139,15 @@ struct Replay {
 }
 
 impl Replay {
-    fn new(words: &TraceConfig, strategies: Strategies) -> Self {
+    fn new(words: &TraceConfig) -> Self {
         let settings = Settings {
             level: words.level,
             admission: words.admission,
-            strategies,
         };
         Self {
             settings,
-            shared: Shared::new(strategies),
-            nodes: Nodes::new(words.nodes.len(), words.fixes),
+            shared: Shared::default(),
+            nodes: Nodes::new(words.nodes.len(), words.revision),
         }
     }
 }

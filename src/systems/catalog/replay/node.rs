@@ -10,10 +10,11 @@ use serde_json::Value;
 use smol_str::SmolStr;
 
 use super::code::{Code, NODE_DOWN, NODE_RUNNING, UNKNOWN_PLAN};
+use super::revision::Revision;
 use super::store::Shared;
 use super::{Fields, StepResult, deltas, durable, engine, watcher};
-use crate::durable::{Bootstrapping, Syncing};
-use crate::strategy::{Fixes, Level, Settings};
+use crate::durable::{Snapshot, Syncing};
+use crate::settings::{Level, Settings};
 use crate::{Engine, EngineOptions, SavePlan, SplitPlan};
 
 /// The nodes that the trace's header declares.
@@ -21,13 +22,14 @@ use crate::{Engine, EngineOptions, SavePlan, SplitPlan};
 pub(super) struct Nodes {
     /// The nodes; `None` while a node is down.
     slots: Vec<Option<Node>>,
-    fixes: Fixes,
+    revision: Revision,
 }
 
 /// A running node in a replay: its engine, and its half-finished operations by name.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) engine: Engine,
+    pub(super) revision: Revision,
     plans: BTreeMap<SmolStr, Plan>,
 }
 
@@ -36,7 +38,8 @@ pub(super) struct Node {
 pub(super) enum Plan {
     Save(SavePlan),
     Split(Box<SplitPlan>),
-    Bootstrap(Bootstrapping),
+    /// A bootstrap that has read this snapshot.
+    Bootstrap(Snapshot),
     /// A counted access to this key, whose route reached the split threshold.
     Access(Bytes),
     /// A sync that has read the store.
@@ -94,9 +97,9 @@ pub(super) fn plan(of: &mut Fields<'_, '_>) -> Result<SmolStr, Flaw> {
 
 impl Nodes {
     /// Creates `number` nodes, all down.
-    pub(super) fn new(number: usize, fixes: Fixes) -> Self {
+    pub(super) fn new(number: usize, revision: Revision) -> Self {
         let slots = (0..number).map(|_| None).collect();
-        Self { slots, fixes }
+        Self { slots, revision }
     }
 
     pub(super) fn call(
@@ -110,9 +113,13 @@ impl Nodes {
         match (call, place.as_mut()) {
             (Call::Start(_), Some(_)) => Err(NODE_RUNNING),
             (Call::Start(options), None) => {
-                let engine = Engine::new(*settings, options).with_fixes(self.fixes);
+                let engine = Engine::new(*settings, options);
                 let plans = BTreeMap::new();
-                *place = Some(Node { engine, plans });
+                *place = Some(Node {
+                    engine,
+                    revision: self.revision,
+                    plans,
+                });
                 Ok(Value::Null)
             }
             (_, None) => Err(NODE_DOWN),

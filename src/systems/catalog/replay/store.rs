@@ -13,10 +13,9 @@ use super::json::{bytes, count, hex, int, nullable_bytes};
 use super::{Fields, StepResult};
 use crate::Store;
 use crate::store::{CommitAt, KeyRange, Memory, Mutation, Op, Pair};
-use crate::strategy::Strategies;
 
 /// The store and its checkpoints, which all nodes share.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Shared {
     pub(super) store: Memory,
     checkpoints: BTreeMap<SmolStr, Memory>,
@@ -183,14 +182,6 @@ impl Scan {
 }
 
 impl Shared {
-    pub(super) fn new(how: Strategies) -> Self {
-        Self {
-            store: Memory::with_defects(how),
-            checkpoints: BTreeMap::new(),
-            faults: 0,
-        }
-    }
-
     /// Fails if an injected read failure is pending, and consumes it. Call it before each read of the catalog version
     /// that a trace can make fail.
     pub(super) fn version_read(&mut self) -> Result<(), Code> {

@@ -9,7 +9,7 @@ use super::json::{count, int};
 use super::node::{Node, Plan, Read, call, plan};
 use super::store::Shared;
 use crate::durable::{Step, Syncing};
-use crate::strategy::{Level, Settings};
+use crate::settings::{Level, Settings};
 
 /// Returns the argument parser for `op`, if it is a watcher operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
@@ -44,7 +44,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
                 shared.version_read()?;
                 let mut sync = Syncing::begin(0);
                 while sync.will_read() {
-                    match sync.advance(&shared.store, &mut node.engine, settings) {
+                    match sync.advance(&shared.store, node, settings) {
                         Step::Next(next) => sync = next,
                         Step::Done(result) => {
                             return Err(result
@@ -62,7 +62,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
             let name = plan(of)?;
             call(move |node, shared, settings| {
                 let sync = node.take(name, Plan::watch)?;
-                sync.finish(&shared.store, &mut node.engine, settings)?;
+                sync.finish(&shared.store, node, settings)?;
                 Ok(Value::Null)
             })
         },
@@ -82,7 +82,7 @@ impl Node {
     fn sync(&mut self, batch: i64, shared: &mut Shared, settings: &Settings) -> Result<(), Code> {
         shared.version_read()?;
         let sync = Syncing::begin(batch);
-        Ok(sync.finish(&shared.store, &mut self.engine, settings)?)
+        Ok(sync.finish(&shared.store, self, settings)?)
     }
 }
 

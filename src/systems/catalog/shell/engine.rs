@@ -10,14 +10,13 @@ use super::found::Found;
 use super::loads::Loads;
 use super::reader::Reader;
 use super::routing::{Layout, Routing};
-use super::stripes::{Strategies, Stripe};
+use super::stripes::Stripe;
 use crate::delta::Delta;
 use crate::durable::{Follower, Snapshot};
 use crate::engine::{EngineRoute, Table, table};
 use crate::store::summary::TableId;
-use crate::strategy::{Level, Settings};
 use crate::sync::{Arc, Identity, Mutex, Published, SeqCstU64, lock};
-use crate::{Engine, EngineOptions, Error, Route};
+use crate::{Engine, EngineOptions, Error, Level, Route, Settings};
 
 /// A thread-safe routing table of one node. Clones share it.
 ///
@@ -53,22 +52,13 @@ pub(super) struct Shared {
 impl SharedEngine {
     /// Creates an engine at version 0.
     pub fn new(settings: Settings, options: EngineOptions) -> Self {
-        Self::with_defects(settings, options, Strategies::CORRECT)
-    }
-
-    /// The tests of interleavings, which compile this file into their own crate, pass a defective way of counting.
-    pub(crate) fn with_defects(
-        settings: Settings,
-        options: EngineOptions,
-        how: Strategies,
-    ) -> Self {
         let (own, all) = match settings.level {
             Level::One => (options.stripes, options.stripes + 1),
             Level::Two => (0, 0),
         };
         let engine = Engine::new(settings, options);
         let identity = Identity::default();
-        let loads = Loads::new(all, engine.routes().len(), how, identity.clone());
+        let loads = Loads::new(all, engine.routes().len(), identity.clone());
         let shared = Shared {
             routing: Published::new(Routing::new(engine, loads)),
             writer: Mutex::new(()),

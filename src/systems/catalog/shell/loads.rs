@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::stripes::{Strategies, Stripe, Stripes, Threshold};
+use super::stripes::{Stripe, Stripes, Threshold};
 use crate::sync::{Arc, Identity};
 
 /// The access counts of a table's routes. Each route has a counter slot, which successive tables share.
@@ -18,14 +18,13 @@ pub(super) struct Loads {
     /// The number of counter slots assigned so far, including those of removed routes.
     given: usize,
     stripes: usize,
-    how: Strategies,
     /// The identity of the engine that these counts belong to.
     engine: Identity,
 }
 
 impl Loads {
     /// Creates counters at 0 for `routes` routes. `stripes` includes the shared stripe; 0 disables counting.
-    pub(super) fn new(stripes: usize, routes: usize, how: Strategies, engine: Identity) -> Self {
+    pub(super) fn new(stripes: usize, routes: usize, engine: Identity) -> Self {
         Self {
             slots: Vec::new(),
             routes,
@@ -33,7 +32,6 @@ impl Loads {
             more: Vec::new(),
             given: routes,
             stripes,
-            how,
             engine,
         }
     }
@@ -42,13 +40,13 @@ impl Loads {
     #[inline]
     pub(super) fn count(&self, stripe: Stripe, route: usize, threshold: Threshold) -> Option<u64> {
         let (stripes, slot) = self.slot(route);
-        stripes.count(stripe, slot, threshold, self.how)
+        stripes.count(stripe, slot, threshold)
     }
 
     /// Returns the access count of the route at this index.
     pub(super) fn load(&self, route: usize) -> u64 {
         let (stripes, slot) = self.slot(route);
-        stripes.load(slot, self.how.collect)
+        stripes.load(slot)
     }
 
     /// Subtracts `load` from a route's load. Only one thread at a time may call this.
@@ -59,7 +57,7 @@ impl Loads {
 
     /// Returns fresh counters with this configuration, for a new table of `routes` routes.
     pub(super) fn anew(&self, routes: usize) -> Self {
-        Self::new(self.stripes, routes, self.how, self.engine.clone())
+        Self::new(self.stripes, routes, self.engine.clone())
     }
 
     #[inline]

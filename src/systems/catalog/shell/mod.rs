@@ -45,12 +45,11 @@
 
 mod access;
 mod engine;
-mod faulty;
 mod found;
 mod loads;
 mod reader;
 mod routing;
-pub(crate) mod stripes;
+mod stripes;
 
 pub use access::Accessor;
 pub use engine::SharedEngine;

@@ -3,7 +3,6 @@
 
 use crossbeam_utils::CachePadded;
 
-use super::faulty;
 use crate::sync::{AtomicU64, Count, Ordering, fence};
 
 /// The number of counts per block. Blocks are cache-padded, so stripes never share a cache line.
@@ -12,42 +11,6 @@ const BLOCK: usize = 8;
 /// The divisor that bounds how late a split can be: reaching the threshold is noticed within `threshold / LATE` further
 /// accesses.
 const LATE: u64 = 8;
-
-/// How accesses are counted. [`Strategies::CORRECT`] is the production setting.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Strategies {
-    pub(crate) counting: Counting,
-    /// How a route's load is summed from its per-thread counters.
-    pub(crate) collect: Collect,
-}
-
-impl Strategies {
-    /// The correct strategies: no access is lost, and every load that is read was the true total at some instant.
-    pub(crate) const CORRECT: Self = Self {
-        counting: Counting::Add,
-        collect: Collect::Double,
-    };
-}
-
-/// How a thread increments an access counter that it shares with other threads.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[allow(dead_code, reason = "only the tests of interleavings choose the bug")]
-pub(crate) enum Counting {
-    /// The count is incremented atomically.
-    Add,
-    /// The count is read and written in separate steps, which can lose accesses (C1). A seeded bug.
-    ReadAndWrite,
-}
-
-/// How a route's per-thread counters are summed while other threads change them.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[allow(dead_code, reason = "only the tests of interleavings choose the bug")]
-pub(crate) enum Collect {
-    /// The sum is repeated until no concurrent reset of the load has overlapped it.
-    Double,
-    /// The counters are summed only once, which can return a load that never occurred. A seeded bug.
-    Once,
-}
 
 /// The index of the counter array (stripe) that a thread counts in: 0 for the shared one, or the thread's own.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -123,33 +86,27 @@ impl Stripes {
     /// count at the earlier one, so the unseen counts are at most those shares: together less than an eighth of the
     /// threshold.
     #[inline]
-    pub(super) fn count(
-        &self,
-        stripe: Stripe,
-        slot: usize,
-        threshold: Threshold,
-        how: Strategies,
-    ) -> Option<u64> {
+    pub(super) fn count(&self, stripe: Stripe, slot: usize, threshold: Threshold) -> Option<u64> {
         if self.stripes == 0 {
             return None;
         }
         let StripeCount { count, look } = self.at(stripe.0, slot);
-        let counted = match how.counting {
-            _ if stripe != Stripe::SHARED => count.add_alone(1),
-            Counting::Add => count.add(1),
-            Counting::ReadAndWrite => faulty::read_and_write(count),
+        let counted = if stripe == Stripe::SHARED {
+            count.add(1)
+        } else {
+            count.add_alone(1)
         };
         if threshold.0 == 0 {
             return None;
         }
         let parts = LATE * self.stripes as u64;
         if threshold.0 / parts < 2 {
-            return Some(self.load(slot, how.collect));
+            return Some(self.load(slot));
         }
         if counted < look.load(Ordering::Relaxed) {
             return None;
         }
-        let load = self.load(slot, how.collect);
+        let load = self.load(slot);
         let part = threshold.0.saturating_sub(load) / parts;
         look.store(counted.saturating_add(part), Ordering::Relaxed);
         Some(load)
@@ -158,7 +115,7 @@ impl Stripes {
     /// Returns a slot's total count over all stripes at some instant during the call: counts grow by ones, so their sum
     /// passes every intermediate value. Of two threads that count and then call this, at least one sees both counts.
     /// O(stripes).
-    pub(super) fn load(&self, slot: usize, collect: Collect) -> u64 {
+    pub(super) fn load(&self, slot: usize) -> u64 {
         if self.stripes == 0 {
             return 0;
         }
@@ -168,10 +125,8 @@ impl Stripes {
         loop {
             let counts = (0..self.stripes).map(|stripe| self.at(stripe, slot).count.load());
             let sum = counts.fold(0, u64::wrapping_add);
-            let after = match collect {
-                Collect::Double => taken.load(),
-                Collect::Once => before,
-            };
+            // A reset in between would make the difference a load that never occurred.
+            let after = taken.load();
             if after == before {
                 return sum.wrapping_sub(after);
             }

@@ -9,17 +9,13 @@ use serde::Serialize;
 
 use super::rules::{self, Version};
 use super::summary::{Summary, TableId, TableInfo};
-use super::{CommitAt, KeyRange, Mutation, Op, Pair, Store, faulty};
+use super::{CommitAt, KeyRange, Mutation, Op, Pair, Store};
 use crate::derived::Derived;
 use crate::error::Error;
 use crate::keys;
-use crate::strategy::{
-    Batch, Compaction, Conflicts, Expiry, LastCommit, Level, ReadGuard, Rollback, ScanEnd,
-    Strategies,
-};
+use crate::settings::Level;
 
-/// The minimum number of keys for which a store keeps a summary of its routes. Fewer are faster to read directly, and
-/// models have fewer.
+/// The minimum number of keys for which a store keeps a summary of its routes. Fewer are faster to read directly.
 const MANY: usize = 33;
 
 /// An in-memory store. With n keys and v versions of a key, a read or write takes O(log n + log v), and a write below
@@ -29,10 +25,9 @@ const MANY: usize = 33;
 pub struct Memory {
     /// The versions of each key: a non-empty list in strictly ascending timestamp order.
     keys: SortedMap<Bytes, Vec<Version>>,
-    pub(super) last_commit_ts: u64,
+    last_commit_ts: u64,
     min_retained_ts: u64,
-    how: Strategies,
-    /// A summary of the route records; absent while there are few keys, and in a store with a defect.
+    /// A summary of the route records; absent while there are few keys.
     #[serde(skip)]
     summary: Derived<Summary>,
 }
@@ -43,66 +38,46 @@ impl fmt::Debug for Memory {
             .field("keys", &self.keys)
             .field("last_commit_ts", &self.last_commit_ts)
             .field("min_retained_ts", &self.min_retained_ts)
-            .field("how", &self.how)
             .finish()
     }
 }
 
 impl Default for Memory {
+    /// Creates an empty store with both global timestamps at 0 (spec 5.1).
     fn default() -> Self {
-        Self::with_defects(Strategies::CORRECT)
-    }
-}
-
-impl Memory {
-    /// Creates an empty store with both global timestamps at 0 (spec 5.1), and the store defects that `how` selects.
-    /// [`Memory::default`] has no defects.
-    pub fn with_defects(how: Strategies) -> Self {
         Self {
             keys: SortedMap::new(),
             last_commit_ts: 0,
             min_retained_ts: 0,
-            how,
             summary: Derived::NONE,
         }
     }
+}
 
+impl Memory {
     fn refuse_if_compacted(&self, ts: u64) -> Result<(), Error> {
-        match self.how.read_guard {
-            ReadGuard::Refuses => rules::check_read(ts, self.min_retained_ts),
-            ReadGuard::Answers => Ok(()),
-        }
+        rules::check_read(ts, self.min_retained_ts)
     }
 
     fn visible(&self, key: &[u8], ts: u64) -> Option<&Bytes> {
-        value_at(self.keys.get(key)?, ts, self.how.expiry)
+        value_at(self.keys.get(key)?, ts)
     }
 
-    /// Returns the key-value pairs visible at `ts`, from the start of `range` to the bound `to`.
+    /// Returns the key-value pairs of `range` that are visible at `ts`.
     fn pairs<'a>(
         &'a self,
         range: KeyRange<'a>,
-        to: Bound<&'a [u8]>,
         ts: u64,
     ) -> impl DoubleEndedIterator<Item = Pair> + 'a {
+        let to = range.end.map_or(Bound::Unbounded, Bound::Excluded);
         let keys = self.keys.iter_within(Bound::Included(range.start), to);
         keys.filter_map(move |(key, versions)| {
-            let value = value_at(versions, ts, self.how.expiry)?;
+            let value = value_at(versions, ts)?;
             Some(Pair {
                 key: key.clone(),
                 value: value.clone(),
             })
         })
-    }
-
-    /// Returns the key's timestamp that is compared with a batch's start to detect a conflict.
-    fn conflicting(&self, key: &[u8]) -> Option<u64> {
-        let versions = self.keys.get(key)?;
-        let version = match self.how.conflicts {
-            Conflicts::Any => versions.last(),
-            Conflicts::Values => faulty::newest_value(versions),
-        };
-        version.map(|version| version.ts)
     }
 
     fn write(&mut self, key: Bytes, version: Version) {
@@ -114,10 +89,7 @@ impl Memory {
     }
 
     fn write_alone(&mut self, key: Bytes, version: Version) {
-        self.last_commit_ts = match self.how.last_commit {
-            LastCommit::Raised => self.last_commit_ts.max(version.ts),
-            LastCommit::Replaced => version.ts,
-        };
+        self.last_commit_ts = self.last_commit_ts.max(version.ts);
         if let Some(summary) = &mut self.summary.0 {
             summary.wrote(&key, &version);
         }
@@ -127,7 +99,7 @@ impl Memory {
 
     /// Builds the summary of route records, if it is missing and the store has enough keys.
     fn summarise(&mut self) {
-        if self.summary.0.is_some() || self.keys.len() < MANY || self.how != Strategies::CORRECT {
+        if self.summary.0.is_some() || self.keys.len() < MANY {
             return;
         }
         let mut summary = Summary::default();
@@ -141,11 +113,6 @@ impl Memory {
                 .for_each(|version| summary.wrote(key, version));
         }
         self.summary = Derived::of(summary);
-    }
-
-    /// Drops the summary of route records; the next write rebuilds it.
-    pub(super) fn forget(&mut self) {
-        self.summary = Derived::NONE;
     }
 }
 
@@ -164,12 +131,7 @@ impl Store for Memory {
 
     fn scan_at(&self, range: KeyRange<'_>, limit: usize, ts: u64) -> Result<Vec<Pair>, Error> {
         self.refuse_if_compacted(ts)?;
-        let to = match (range.end, self.how.scan_end) {
-            (None, _) => Bound::Unbounded,
-            (Some(end), ScanEnd::Excluded) => Bound::Excluded(end),
-            (Some(end), ScanEnd::Included) => Bound::Included(end),
-        };
-        Ok(self.pairs(range, to, ts).take(limit).collect())
+        Ok(self.pairs(range, ts).take(limit).collect())
     }
 
     fn reverse_scan_at(
@@ -179,8 +141,7 @@ impl Store for Memory {
         ts: u64,
     ) -> Result<Vec<Pair>, Error> {
         self.refuse_if_compacted(ts)?;
-        let to = range.end.map_or(Bound::Unbounded, Bound::Excluded);
-        Ok(self.pairs(range, to, ts).rev().take(limit).collect())
+        Ok(self.pairs(range, ts).rev().take(limit).collect())
     }
 
     fn latest_commit_ts(&self, key: &[u8]) -> Result<Option<u64>, Error> {
@@ -226,11 +187,9 @@ impl Store for Memory {
 
     fn apply(&mut self, mutations: &[Mutation], start_ts: u64, at: CommitAt) -> Result<u64, Error> {
         let commit_ts = at.choose(self.last_commit_ts)?;
-        rules::check_conflicts(mutations, start_ts, |key| Ok(self.conflicting(key)))?;
+        rules::check_conflicts(mutations, start_ts, |key| self.latest_commit_ts(key))?;
         let is_unknown = |mutation: &Mutation| mutation.op == Op::Unknown;
-        if self.how.batch == Batch::Whole
-            && let Some(index) = mutations.iter().position(is_unknown)
-        {
+        if let Some(index) = mutations.iter().position(is_unknown) {
             return Err(Error::UnknownOp { index });
         }
         let last = self.last_commit_ts;
@@ -258,15 +217,9 @@ impl Store for Memory {
     }
 
     fn compact(&mut self, min_ts: u64) -> Result<(), Error> {
-        let how = self.how.compaction;
-        self.keys.retain(|_, versions| {
+        self.keys.change_each(|versions| {
             let old = versions.partition_point(|version| version.ts <= min_ts);
-            let dropped = match how {
-                Compaction::Shadowed => old.saturating_sub(1),
-                Compaction::Older => old,
-            };
-            versions.drain(..dropped);
-            !versions.is_empty()
+            versions.drain(..old.saturating_sub(1));
         });
         // Compaction may have removed the invalid records.
         self.summary.0.take_if(|summary| !summary.is_sound());
@@ -283,20 +236,13 @@ impl Store for Memory {
     }
 
     fn rollback(&mut self, to: &Self) -> Result<(), Error> {
-        match self.how.rollback {
-            Rollback::Whole => self.clone_from(to),
-            Rollback::Versions => self.keys.clone_from(&to.keys),
-        }
+        self.clone_from(to);
         Ok(())
     }
 }
 
 /// Returns the value visible at `ts` among the versions of one key (spec 5.2).
-fn value_at(versions: &[Version], ts: u64, how: Expiry) -> Option<&Bytes> {
+fn value_at(versions: &[Version], ts: u64) -> Option<&Bytes> {
     let old = versions.partition_point(|version| version.ts <= ts);
-    let visible = match how {
-        Expiry::Hides => versions[..old].last(),
-        Expiry::Uncovers => faulty::newest_unexpired(&versions[..old], ts),
-    };
-    visible?.value_at(ts)
+    versions[..old].last()?.value_at(ts)
 }

@@ -1,20 +1,17 @@
 //! The interface of a multi-version key-value store (spec 5), and an in-memory implementation.
 
-mod commit;
-pub mod faulty;
 mod memory;
 pub mod rules;
 mod shared;
 pub mod summary;
 
 use bytes::Bytes;
-pub use commit::{Commit, CommitStep};
 pub use memory::Memory;
 use serde::{Deserialize, Serialize};
 use summary::{TableId, TableInfo};
 
 use super::error::Error;
-use super::strategy::Level;
+use super::settings::Level;
 
 /// A half-open range of keys.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::summary::{TableId, TableInfo};
 use super::{CommitAt, KeyRange, Memory, Mutation, Pair, Store};
 use crate::error::Error;
-use crate::strategy::Level;
+use crate::settings::Level;
 
 /// A copy-on-write store: only writes copy it, so model states share a store that a step leaves unchanged.
 impl Store for Arc<Memory> {

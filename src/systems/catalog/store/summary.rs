@@ -8,7 +8,7 @@ use super::{Mutation, Op};
 use crate::codec::decode_route;
 use crate::keys;
 use crate::route::Route;
-use crate::strategy::{Level, Settings};
+use crate::settings::{Level, Settings};
 
 /// The number of recent splits that a summary keeps. A node that has missed more must read all routes.
 const SPLITS: usize = 64;

@@ -3,15 +3,13 @@
 use std::collections::BTreeMap;
 
 use common::cases;
+use concord_systems::catalog::Level;
 use concord_systems::catalog::codec::{decode_delta, encode_delta, encode_route};
 use concord_systems::catalog::delta::{Change, ChangeKind, Delta};
-use concord_systems::catalog::strategy::Level;
 use concord_systems::catalog::{Route, RouteState};
 use proptest::prelude::*;
 
-use super::{
-    LEVELS, codes, cutting, delta, peer, ranging, route, sample, settings, unchecked, unhex,
-};
+use super::{LEVELS, codes, delta, peer, ranging, route, sample, settings, unchecked, unhex};
 
 #[test]
 fn delta_records_match_golden_bytes() {
@@ -36,7 +34,6 @@ fn delta_records_match_golden_bytes() {
     assert_eq!(decode_delta(&raw, &two).unwrap(), delta);
 }
 
-/// Upstream reports end of input only for a truncated route record, never for a truncated delta.
 #[test]
 fn truncated_delta_is_an_invalid_record() {
     let changes = vec![
@@ -48,14 +45,12 @@ fn truncated_delta_is_an_invalid_record() {
     for level in LEVELS {
         let raw = encode_delta(&delta, &settings(level)).unwrap();
         for cut in 0..raw.len() {
-            for settings in [settings(level), cutting(level)] {
-                let outcome = codes(decode_delta(&raw[..cut], &settings));
-                assert_eq!(
-                    outcome,
-                    Err("catalog_invalid_delta_record"),
-                    "{level:?} {cut}"
-                );
-            }
+            let outcome = codes(decode_delta(&raw[..cut], &settings(level)));
+            assert_eq!(
+                outcome,
+                Err("catalog_invalid_delta_record"),
+                "{level:?} {cut}"
+            );
         }
     }
 }

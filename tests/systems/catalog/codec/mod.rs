@@ -11,8 +11,7 @@ mod tables;
 
 use bytes::Bytes;
 use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::strategy::{Level, Settings, Strategies, Truncation};
-use concord_systems::catalog::{Admission, Error, Route, RouteState};
+use concord_systems::catalog::{Error, Level, Route, RouteState, Settings};
 use data_encoding::HEXLOWER;
 use proptest::prelude::*;
 
@@ -23,18 +22,6 @@ const LEVELS: [Level; 2] = [Level::One, Level::Two];
 /// Returns the reference settings, with strict admission.
 pub(crate) const fn settings(level: Level) -> Settings {
     Settings::strict(level)
-}
-
-/// Returns settings that report truncation as upstream does (defect D1).
-pub(crate) const fn cutting(level: Level) -> Settings {
-    Settings {
-        level,
-        admission: Admission::Strict,
-        strategies: Strategies {
-            truncation: Truncation::EndOfInput,
-            ..Strategies::CORRECT
-        },
-    }
 }
 
 /// Returns a route of group 1 with state and parent 0. An `end` of `None` is unbounded.

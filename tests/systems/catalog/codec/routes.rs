@@ -1,14 +1,12 @@
 //! Route records of both levels.
 
 use common::cases;
+use concord_systems::catalog::Level;
 use concord_systems::catalog::codec::{decode_route, encode_route};
-use concord_systems::catalog::strategy::Level;
 use concord_systems::catalog::{Route, RouteState};
 use proptest::prelude::*;
 
-use super::{
-    LEVELS, codes, cutting, key, peer, ranging, route, sample, settings, unchecked, unhex,
-};
+use super::{LEVELS, codes, key, peer, ranging, route, sample, settings, unchecked, unhex};
 use crate::unless_zero;
 
 const ONE: &str =
@@ -103,8 +101,7 @@ fn level_2_reads_known_fields_of_later_codec_versions() {
     }
 }
 
-/// Truncation at any offset is an invalid record (spec 3.2, rule 2). Upstream reports truncation inside a fixed-size
-/// field, including the end flag, as end of input (defect D1).
+/// Truncation at any offset is an invalid record (spec 3.2, rule 2).
 #[test]
 fn truncated_route_is_an_invalid_record() {
     for level in LEVELS {
@@ -118,10 +115,6 @@ fn truncated_route_is_an_invalid_record() {
             ranging(1, "", Some("mnop")),
         ] {
             let raw = encode_route(&route, &settings(level)).unwrap();
-            let start = 34..34 + route.start.len();
-            let first_of_end = start.end + 9;
-            let end = route.end.as_ref().map_or(0, |end| end.len());
-            let end = first_of_end..first_of_end + end;
             for cut in 0..raw.len() {
                 let cut_off = &raw[..cut];
                 let outcome = codes(decode_route(cut_off, &settings(level)));
@@ -130,13 +123,6 @@ fn truncated_route_is_an_invalid_record() {
                     Err("catalog_invalid_route_record"),
                     "{level:?} {cut}"
                 );
-                let original = codes(decode_route(cut_off, &cutting(level)));
-                let is_within_bytes = start.contains(&cut) || end.contains(&cut);
-                let expected = match is_within_bytes || cut == 0 {
-                    true => "catalog_invalid_route_record",
-                    false => "unexpected_eof",
-                };
-                assert_eq!(original, Err(expected), "{level:?} {cut}");
             }
         }
     }
@@ -147,8 +133,6 @@ fn truncated_route_is_an_invalid_record() {
 fn a_codec_byte_alone_is_an_invalid_record() {
     let error = decode_route(b"\x01", &settings(Level::One)).unwrap_err();
     assert_eq!(error.code(), "catalog_invalid_route_record");
-    let error = decode_route(b"\x01", &cutting(Level::One)).unwrap_err();
-    assert_eq!(error.code(), "unexpected_eof");
 }
 
 proptest! {

@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 
 use common::cases;
+use concord_systems::catalog::Level;
 use concord_systems::catalog::route::{catalog_order, floor, normalise, overlap, validate_each};
-use concord_systems::catalog::strategy::Level;
 use concord_systems::catalog::{Error, Route};
 use proptest::prelude::*;
 

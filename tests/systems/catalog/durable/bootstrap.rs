@@ -1,10 +1,9 @@
 //! Bootstrap (spec 9).
 
 use concord_systems::catalog::durable::{Bootstrapping, Snapshot, Step};
-use concord_systems::catalog::strategy::LateBootstrap;
 use concord_systems::catalog::{Engine, EngineOptions, Error, keys};
 
-use super::world::{A, B, World, level_1, references, routes, text};
+use super::world::{A, B, LEVEL_1, World, references, routes, text};
 use crate::splitting_at;
 
 #[test]
@@ -27,7 +26,7 @@ fn the_first_node_seeds_the_catalog() {
 
 #[test]
 fn seeded_ids_follow_the_engine_route_order() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     let mut engine = Engine::new(world.settings, splitting_at(1));
     engine.update_route("m".into(), None, 3);
     engine.update_route("".into(), Some("g".into()), 2);
@@ -38,7 +37,7 @@ fn seeded_ids_follow_the_engine_route_order() {
 
 #[test]
 fn seeding_preserves_route_states_and_gaps() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     let mut engine = Engine::new(world.settings, splitting_at(1));
     // The engine is at version 1 and the store is empty.
     engine
@@ -56,7 +55,7 @@ fn seeding_preserves_route_states_and_gaps() {
 
 #[test]
 fn the_engine_is_read_when_the_catalog_is_seeded() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     let found = world.snapshot().unwrap();
     assert!(found.is_unseeded());
     let bootstrap = Bootstrapping::from_snapshot(found);
@@ -71,8 +70,8 @@ fn the_engine_is_read_when_the_catalog_is_seeded() {
 }
 
 /// Races two bootstraps of an empty catalog: B takes `steps_of_b` steps before A finishes.
-fn race(choice: LateBootstrap, steps_of_b: usize) -> (World, Result<Snapshot, Error>) {
-    let mut world = World::new(level_1(|how| how.late_bootstrap = choice));
+fn race(steps_of_b: usize) -> (World, Result<Snapshot, Error>) {
+    let mut world = World::new(LEVEL_1);
     world.engines[A] = Engine::new(world.settings, EngineOptions::default());
     world.engines[A].update_route("".into(), None, 2);
     let settings = world.settings;
@@ -92,7 +91,7 @@ fn race(choice: LateBootstrap, steps_of_b: usize) -> (World, Result<Snapshot, Er
 fn late_bootstrap_adopts_the_saved_catalog() {
     // B is overtaken before it reads the version, between its reads, before it prepares and before it commits.
     for steps in 0..4 {
-        let (world, late) = race(LateBootstrap::Adopts, steps);
+        let (world, late) = race(steps);
         let late = late.unwrap();
         assert_eq!(
             (late.version, text(&late.routes)),
@@ -105,16 +104,8 @@ fn late_bootstrap_adopts_the_saved_catalog() {
 }
 
 #[test]
-fn late_bootstrap_fails_in_the_upstream_variant() {
-    let mismatch = || Err(Error::VersionMismatch { expected: 0 });
-    assert_eq!(race(LateBootstrap::Fails, 2).1, mismatch());
-    assert_eq!(race(LateBootstrap::Fails, 3).1, mismatch());
-    assert!(race(LateBootstrap::Fails, 0).1.is_ok());
-}
-
-#[test]
 fn version_mismatch_without_a_catalog_is_returned() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     let settings = world.settings;
     let mut bootstrap = Bootstrapping::from_snapshot(world.snapshot().unwrap());
     let Step::Next(next) = bootstrap.advance(&mut world.store, &mut world.engines[A], &settings)
@@ -132,18 +123,18 @@ fn version_mismatch_without_a_catalog_is_returned() {
 #[test]
 fn bootstrap_returns_store_and_engine_errors() {
     // An error in the first snapshot.
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.put(keys::VERSION, "broken");
     let broken = Error::InvalidVersionRecord { length: 6 };
     assert_eq!(world.bootstrap(A), Err(broken));
     // An error in the save.
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.put(keys::NEXT_ROUTE_ID, "broken");
     assert_eq!(
         world.bootstrap(A),
         Err(Error::InvalidNextRouteId { length: 6 })
     );
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.put_number(keys::NEXT_ROUTE_ID, 4);
     let retired = Error::RouteIdRetired {
         route_id: 1,
@@ -151,11 +142,8 @@ fn bootstrap_returns_store_and_engine_errors() {
     };
     assert_eq!(world.bootstrap(A), Err(retired));
     // An error in the engine.
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1").in_revision_1();
-    world.engines[A].apply_snapshot(5, &[]).unwrap();
-    let stale = Error::SnapshotVersionStale {
-        version: 1,
-        engine: 5,
-    };
-    assert_eq!(world.bootstrap(A), Err(stale));
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
+    world.put_routes("2:[m,~)->2");
+    let order = Error::SnapshotRouteOrder { left: 1, right: 2 };
+    assert_eq!(world.bootstrap(A), Err(order));
 }

@@ -2,13 +2,12 @@
 
 use concord_systems::catalog::durable::snapshot;
 use concord_systems::catalog::machine::{Input, Output, State, StoreCall};
-use concord_systems::catalog::store::{Memory, faulty};
-use concord_systems::catalog::strategy::Watermark;
+use concord_systems::catalog::store::Memory;
 use concord_systems::catalog::task::{Call, Returned};
 use concord_systems::catalog::{Error, Route, Settings, Store, Task};
 use concord_systems::machine::Machine as _;
 
-use super::world::{World, level_1, references, routes, stats, text};
+use super::world::{LEVEL_1, references, routes, stats, text};
 
 fn script() -> Vec<Call> {
     let save = |expected, table| Call::Save {
@@ -128,85 +127,8 @@ fn bare(routes: &[Route]) -> String {
 }
 
 #[test]
-fn regressed_watermark_hides_committed_data() {
-    let durable = |world: &mut World| {
-        world.save(0, "1:[,~)->1").unwrap();
-        world.save(1, "1:[,~)->2").unwrap();
-    };
-    let mut world = World::new(level_1(|how| how.watermark = Watermark::BeforeWrite));
-    durable(&mut world);
-    faulty::lose_watermark(&mut world.store, 1);
-    assert_eq!(
-        world.durable(),
-        (1, "1:[,~)->1".into()),
-        "not the last committed table"
-    );
-    // Every save is a conflict until other writes push the timestamp forward.
-    let mismatch = |expected| Err(Error::VersionMismatch { expected });
-    assert_eq!(world.save(1, "1:[,~)->3"), mismatch(1));
-    assert_eq!(world.save(2, "1:[,~)->3"), mismatch(2));
-    world.put_at("user", "x", 2);
-    assert_eq!(world.save(2, "1:[,~)->3").unwrap().version, 3);
-}
-
-#[test]
-fn early_watermark_exposes_a_partial_commit() {
-    let call = || Call::Save {
-        expected: 1,
-        routes: routes("1:[,~)->2"),
-    };
-    for (watermark, torn) in [
-        (Watermark::WithWrite, false),
-        (Watermark::BeforeWrite, true),
-    ] {
-        let settings = level_1(|how| how.watermark = watermark);
-        let mut state = State::new(settings, 2);
-        start(&mut state, 0);
-        start(&mut state, 1);
-        run(&mut state, 0, Call::Bootstrap).unwrap();
-        let begin = Input::Begin {
-            node: 0,
-            task: 0,
-            call: call(),
-        };
-        state.step(begin, &mut Vec::new());
-        let advance = |node| Input::Advance { node, task: 0 };
-        // Advances the save to just before its write.
-        let mut outputs = Vec::new();
-        state.step(advance(0), &mut outputs);
-        if torn {
-            state.step(advance(0), &mut outputs);
-        }
-        let begin = Input::Begin {
-            node: 1,
-            task: 0,
-            call: Call::Snapshot,
-        };
-        state.step(begin, &mut outputs);
-        state.step(advance(1), &mut outputs);
-        state.step(advance(0), &mut outputs);
-        state.step(advance(1), &mut outputs);
-        let [
-            _,
-            Output::Done {
-                result: Ok(Returned::Snapshot(read)),
-                ..
-            },
-        ] = &outputs[..]
-        else {
-            panic!("a save and a snapshot: {outputs:?}");
-        };
-        assert_eq!(read.version, 1);
-        assert_eq!(
-            text(&read.routes),
-            if torn { "1:[,~)->2" } else { "1:[,~)->1" }
-        );
-    }
-}
-
-#[test]
 fn crash_ends_tasks_and_frees_their_ids() {
-    let mut state = State::new(level_1(|_| ()), 1);
+    let mut state = State::new(LEVEL_1, 1);
     let begin = || Input::Begin {
         node: 0,
         task: 3,
@@ -222,7 +144,7 @@ fn crash_ends_tasks_and_frees_their_ids() {
         threshold: 0,
     };
     state.step(nowhere, &mut outputs);
-    assert_eq!(state, State::new(level_1(|_| ()), 1));
+    assert_eq!(state, State::new(LEVEL_1, 1));
     start(&mut state, 0);
     let idle = state.clone();
     state.step(advance(), &mut outputs);
@@ -254,7 +176,7 @@ fn crash_ends_tasks_and_frees_their_ids() {
 
 #[test]
 fn rollback_restores_only_the_store() {
-    let mut state = State::new(level_1(|_| ()), 1);
+    let mut state = State::new(LEVEL_1, 1);
     start(&mut state, 0);
     let mut outputs = Vec::new();
     state.step(Input::Store(StoreCall::Rollback), &mut outputs);
@@ -264,10 +186,7 @@ fn rollback_restores_only_the_store() {
     assert_ne!(state.store(), state.checkpoint().unwrap());
     state.step(Input::Store(StoreCall::Rollback), &mut outputs);
     assert_eq!(outputs, [Output::Stored(Ok(())), Output::Stored(Ok(()))]);
-    assert_eq!(
-        state.store(),
-        &Memory::with_defects(state.settings().strategies)
-    );
+    assert_eq!(state.store(), &Memory::default());
     assert_eq!(state.node(0).unwrap().engine.version(), 1);
     // The checkpoint is still there.
     let write = |commit_ts| {
@@ -278,11 +197,6 @@ fn rollback_restores_only_the_store() {
     };
     state.step(write(5), &mut outputs);
     assert_eq!(state.store().last_commit_ts(), Ok(5));
-    state.step(
-        Input::Store(StoreCall::LoseWatermark { to: 2 }),
-        &mut outputs,
-    );
-    assert_eq!(state.store().last_commit_ts(), Ok(2));
     state.step(Input::Store(StoreCall::Rollback), &mut outputs);
     assert_eq!(state.store().last_commit_ts(), Ok(0));
 }

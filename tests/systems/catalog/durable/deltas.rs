@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use super::draws::{Draw, draw};
-use super::world::{MAX, World, code, level_2, outline, references, routes, stats, text};
+use super::world::{LEVEL_2, MAX, World, code, outline, references, routes, stats, text};
 
 fn delta(version: u64, changes: Vec<Change>) -> Delta {
     Delta {
@@ -29,7 +29,7 @@ fn mutations(world: &World, delta: &Delta) -> Result<String, Error> {
 
 /// Returns a catalog with only a version record and, optionally, a delta floor record.
 fn at_version(version: u64, floor: Option<u64>) -> World {
-    let mut world = World::new(level_2(|_| ()));
+    let mut world = World::new(LEVEL_2);
     world.put_number(keys::VERSION, version);
     if let Some(floor) = floor {
         world.put_number(keys::DELTA_FLOOR, floor);
@@ -50,10 +50,7 @@ fn versions(changes: Result<Changes, Error>) -> Vec<u64> {
 
 #[test]
 fn a_delta_holds_deletions_and_changed_routes_by_id() {
-    let mut world = World::saved(
-        level_2(|_| ()),
-        "7:[,c)->1 1:[c,f)->1 3:[f,i)->1 2:[i,~)->1",
-    );
+    let mut world = World::saved(LEVEL_2, "7:[,c)->1 1:[c,f)->1 3:[f,i)->1 2:[i,~)->1");
     world
         .save(1, "9:[x,~)->1 1:[c,f)->1 8:[,c)->1 3:[f,i)->2")
         .unwrap();
@@ -141,7 +138,7 @@ fn commit_deletes_a_bounded_number_of_deltas() {
 
 #[test]
 fn log_retains_exactly_the_delta_window() {
-    let mut world = World::new(level_2(|_| ()));
+    let mut world = World::new(LEVEL_2);
     let last = DELTA_WINDOW + 3;
     for version in 0..last {
         world
@@ -199,7 +196,7 @@ fn delta_mutation_errors_follow_the_check_order() {
 
 #[test]
 fn changes_since_returns_deltas_after_the_cursor_up_to_the_limit() {
-    let mut world = World::new(level_2(|_| ()));
+    let mut world = World::new(LEVEL_2);
     assert_eq!(since(&world, 0, 1), Ok(Changes::Deltas(Vec::new())));
     for version in 0..4 {
         world
@@ -284,7 +281,7 @@ fn delta_version_must_match_its_key() {
 
 #[test]
 fn a_cursor_just_before_the_log_needs_no_reset() {
-    let mut world = World::new(level_2(|_| ()));
+    let mut world = World::new(LEVEL_2);
     for version in 0..3 {
         world.save(version, "1:[,~)->1").unwrap();
     }
@@ -346,13 +343,8 @@ fn advance(world: &mut World, draw: &Draw, table: &[Route]) -> Option<Vec<Route>
         Draw::Split { at, key } => {
             let parent = table.get(at.index(table.len().max(1)))?;
             let plan = world.plan(version, parent.id, key);
-            plan.is_ok_and(|plan| {
-                let settings = world.settings;
-                plan.advance(&mut world.store, &settings);
-                true
-            })
+            plan.is_ok_and(|plan| plan.commit(&mut world.store, &world.settings).is_ok())
         }
-        Draw::Foreign(_) => false,
     };
     done.then(|| world.snapshot().unwrap().routes)
 }

@@ -14,16 +14,6 @@ use crate::unless_zero;
 pub(super) enum Draw {
     Save(Table),
     Split { at: Index, key: String },
-    Foreign(Foreign),
-}
-
-/// A write by another user of the store.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Foreign {
-    /// Writes a non-catalog key, this long after the last commit.
-    User(u64),
-    /// Writes a next id this far above the ids already assigned.
-    NextId(u64),
 }
 
 /// A recipe for a desired table, relative to the current one.
@@ -102,14 +92,9 @@ impl Cell {
 }
 
 pub(super) fn draw() -> impl Strategy<Value = Draw> {
-    let foreign = prop_oneof![
-        4 => (1..4_u64).prop_map(Foreign::User),
-        1 => (0..3_u64).prop_map(Foreign::NextId),
-    ];
     prop_oneof![
         6 => table().prop_map(Draw::Save),
         3 => (any::<Index>(), key()).prop_map(|(at, key)| Draw::Split { at, key }),
-        1 => foreign.prop_map(Draw::Foreign),
     ]
 }
 

@@ -134,11 +134,6 @@ fn some_id(routes: &[Route], at: Index) -> u64 {
     route.map_or(1, |route| route.id)
 }
 
-/// Generates events for two running nodes.
-pub(super) fn events(most: usize) -> impl Strategy<Value = Vec<Event>> {
-    prop::collection::vec(event(), 1..most)
-}
-
 /// Generates events that include [`Wild`] ones.
 pub(super) fn wild_events(most: usize) -> impl Strategy<Value = Vec<Event>> {
     let event = prop_oneof![5 => event(), 1 => wild().prop_map(Event::Wild)];

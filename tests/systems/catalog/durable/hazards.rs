@@ -1,34 +1,16 @@
-//! Tests the upstream hazards that revision 1 keeps (spec 14.2). H17 cannot be shown with one store.
+//! Tests the upstream hazards that revision 2 keeps (spec 14.2). H17 cannot be shown with one store.
 
 use concord_systems::catalog::codec::encode_route;
 use concord_systems::catalog::durable::next_route_id;
-use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Engine, EngineOptions, Error, RouteState, Store, keys};
+use concord_systems::catalog::{Engine, Error, RouteState, Store, keys};
 
-use super::world::{A, B, World, code, level_1, level_2, routes, stats};
+use super::world::{A, B, LEVEL_1, LEVEL_2, World, code, routes};
 use crate::{splitting_at, with_default_route};
-
-/// Covers hazard H1 of the specification.
-#[test]
-fn a_registration_hides_a_wider_route_from_lookups_only() {
-    let mut engine = Engine::new(level_1(|_| ()), EngineOptions::default()).with_fixes(Fixes::NONE);
-    engine.update_route("a".into(), Some("z".into()), 1);
-    engine.update_route("b".into(), Some("c".into()), 2);
-    assert_eq!(engine.lookup(b"d"), None);
-    let groups: Vec<_> = engine
-        .intersecting(b"d", Some(b"e"))
-        .map(|route| route.group)
-        .collect();
-    assert_eq!(groups, [1]);
-    engine.update_route("b".into(), Some("c".into()), 3);
-    assert_eq!(engine.lookup(b"b").unwrap().group, 3);
-    assert_eq!(engine.intersecting(b"b", Some(b"c")).count(), 3);
-}
 
 /// Covers hazard H2 of the specification.
 #[test]
 fn hotspot_splits_vanish_with_the_next_snapshot() {
-    let mut world = World::saved(level_1(|_| ()), "1:[a,c)->1");
+    let mut world = World::saved(LEVEL_1, "1:[a,c)->1");
     world.engines[A] = Engine::new(world.settings, splitting_at(1));
     world.sync(A).unwrap();
     world.engines[A].record_access(b"b");
@@ -40,30 +22,10 @@ fn hotspot_splits_vanish_with_the_next_snapshot() {
     assert_eq!(world.engines[A].routes()[0].load, 0);
 }
 
-/// Covers hazard H3 of the specification.
-#[test]
-fn hot_key_is_split_repeatedly() {
-    let mut engine = Engine::new(level_1(|_| ()), splitting_at(1)).with_fixes(Fixes::NONE);
-    engine.apply_snapshot(1, &routes("1:[a,z)->1")).unwrap();
-    for routes in 2..6 {
-        engine.record_access(b"b");
-        assert_eq!(engine.routes().len(), routes);
-    }
-    let starts: Vec<_> = engine
-        .routes()
-        .iter()
-        .map(|route| &route.start[..])
-        .collect();
-    assert_eq!(
-        starts,
-        [&b"a"[..], b"a\0", b"a\0\0", b"a\0\0\0", b"a\0\0\0\0"]
-    );
-}
-
 /// Covers hazard H4 of the specification.
 #[test]
 fn accesses_during_a_split_are_not_counted() {
-    let mut engine = Engine::new(level_1(|_| ()), splitting_at(2));
+    let mut engine = Engine::new(LEVEL_1, splitting_at(2));
     engine.apply_snapshot(1, &routes("1:[a,c)->1")).unwrap();
     let begun: Vec<_> = (0..3).map(|_| engine.access_begin(b"b").unwrap()).collect();
     assert_eq!(
@@ -75,22 +37,10 @@ fn accesses_during_a_split_are_not_counted() {
     assert!(engine.routes().iter().all(|route| route.load == 0));
 }
 
-/// Covers hazard H5 of the specification.
-#[test]
-fn bootstrap_from_an_empty_engine_clears_the_table() {
-    let mut world = World::new(level_1(|_| ()));
-    world.engines[A] =
-        Engine::new(world.settings, EngineOptions::default()).with_fixes(Fixes::NONE);
-    assert_eq!(world.bootstrap(A).unwrap().version, 1);
-    world.bootstrap(B).unwrap();
-    assert_eq!(world.engines[B].lookup(b"x"), None);
-    assert_eq!(world.durable(), (1, String::new()));
-}
-
 /// Covers hazard H6 of the specification.
 #[test]
 fn routes_without_a_version_are_invisible() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.put_routes("1:[,~)->7");
     let found = world.bootstrap(A).unwrap();
     assert_eq!((found.version, found.routes.len()), (0, 1));
@@ -99,40 +49,10 @@ fn routes_without_a_version_are_invisible() {
     assert_eq!(world.engine(A), (0, "0:[,~)->1".into()));
 }
 
-/// Covers hazard H7 of the specification.
-#[test]
-fn stale_bootstrap_writes_before_it_fails() {
-    let mut world = World::new(level_1(|_| ())).in_revision_1();
-    world.engines[A]
-        .apply_snapshot(5, &routes("3:[,~)->2"))
-        .unwrap();
-    let stale = Error::SnapshotVersionStale {
-        version: 1,
-        engine: 5,
-    };
-    assert_eq!(world.bootstrap(A), Err(stale));
-    assert_eq!(world.durable(), (1, "1:[,~)->2".into()));
-}
-
-/// Covers hazard H8 of the specification.
-#[test]
-fn tables_of_equal_versions_are_not_compared() {
-    let mut world = World::new(level_1(|_| ())).in_revision_1();
-    world.bootstrap(A).unwrap();
-    let checkpoint = world.store.checkpoint().unwrap();
-    world.save(1, "1:[,~)->2").unwrap();
-    world.sync(A).unwrap();
-    world.store.rollback(&checkpoint).unwrap();
-    world.save(1, "1:[,~)->3").unwrap();
-    assert_eq!(world.sync(A), Ok(()));
-    assert_eq!(world.engine(A), (2, "1:[,~)->2".into()));
-    assert_eq!(world.durable(), (2, "1:[,~)->3".into()));
-}
-
 /// Covers hazard H9 of the specification.
 #[test]
 fn timestamps_restart_with_each_engine() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     assert_eq!(world.engines[A].next_timestamp(), 1);
     assert_eq!(world.engines[A].next_timestamp(), 2);
     assert_eq!(world.engines[B].next_timestamp(), 1);
@@ -143,7 +63,7 @@ fn timestamps_restart_with_each_engine() {
 /// Covers hazard H10 of the specification.
 #[test]
 fn the_next_id_may_lag() {
-    let mut world = World::saved(level_1(|_| ()), "5:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "5:[,~)->1");
     world.put_number(keys::NEXT_ROUTE_ID, 2);
     assert_eq!(next_route_id(&world.store, &world.settings), Ok(2));
     let split = world.split(1, 5, "m").unwrap();
@@ -155,7 +75,7 @@ fn the_next_id_may_lag() {
 #[test]
 fn one_bad_record_disables_the_catalog() {
     let largest = "18446744073709551615:[x,~)->1";
-    let settings = level_1(|_| ());
+    let settings = LEVEL_1;
     let record = encode_route(&routes(largest)[0], &settings).unwrap();
     let bad = [
         (keys::route(2), "broken".into(), true),
@@ -181,7 +101,7 @@ fn one_bad_record_disables_the_catalog() {
 /// Covers hazard H12 of the specification.
 #[test]
 fn compaction_past_the_newest_commit_stops_the_catalog() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     world.store.compact(6).unwrap();
     let compacted = || Error::ReadTsCompacted { ts: 1, retained: 6 };
     assert_eq!(world.snapshot(), Err(compacted()));
@@ -195,7 +115,7 @@ fn compaction_past_the_newest_commit_stops_the_catalog() {
 /// Covers hazard H13 of the specification.
 #[test]
 fn a_migrating_route_is_split() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1*2");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1*2");
     let split = world.split(1, 1, "m").unwrap();
     assert_eq!(
         [split.left.state, split.right.state],
@@ -206,7 +126,7 @@ fn a_migrating_route_is_split() {
 /// Covers hazard H14 of the specification.
 #[test]
 fn identity_and_lineage_are_unchecked() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,m)->1 2:[m,~)->2");
+    let mut world = World::saved(LEVEL_1, "1:[,m)->1 2:[m,~)->2");
     world.save(1, "2:[,c)->9*3^77 1:[x,~)->4^1").unwrap();
     assert_eq!(world.durable(), (2, "2:[,c)->9*3^77 1:[x,~)->4^1".into()));
 }
@@ -214,7 +134,7 @@ fn identity_and_lineage_are_unchecked() {
 /// Covers hazard H15 of the specification.
 #[test]
 fn a_durable_split_may_be_reported_as_failed() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,m)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,m)->1");
     // A foreign record makes the table overlap, which a split does not check.
     world.put_routes("2:[g,~)->1");
     assert_eq!(
@@ -228,7 +148,7 @@ fn a_durable_split_may_be_reported_as_failed() {
 /// Covers hazard H16 of the specification.
 #[test]
 fn permanent_error_recurs_on_every_sync() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     world.put(keys::VERSION, "broken");
     for _ in 0..3 {
         assert_eq!(code(world.sync(A)), "catalog_invalid_version_record");
@@ -238,72 +158,10 @@ fn permanent_error_recurs_on_every_sync() {
 /// Covers hazard H18 of the specification.
 #[test]
 fn level_1_reader_fails_after_a_level_2_write() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
-    world.settings = level_2(|_| ());
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
+    world.settings = LEVEL_2;
     world.save(1, "1:[,~)->2").unwrap();
-    world.settings = level_1(|_| ());
+    world.settings = LEVEL_1;
     assert_eq!(code(world.snapshot()), "catalog_invalid_route_record");
     assert_eq!(code(world.sync(A)), "catalog_invalid_route_record");
-}
-
-/// Covers hazard H19 of the specification.
-#[test]
-fn drift_never_heals_at_level_2() {
-    for (settings, heals) in [(level_1(|_| ()), true), (level_2(|_| ()), false)] {
-        let mut world = World::saved(settings, "1:[,~)->1").in_revision_1();
-        world.sync(A).unwrap();
-        world.engines[A].update_route("m".into(), None, 9);
-        for version in 1..4 {
-            world.save(version, "1:[,~)->2").unwrap();
-            assert_eq!(world.sync(A).is_ok(), heals);
-            assert_eq!(stats(&world.engines[A]) == "1:[,~)->2", heals);
-        }
-    }
-}
-
-/// Covers hazard H20 of the specification.
-#[test]
-fn an_engine_that_is_ahead_fails_each_sync_at_level_2() {
-    let mut world = World::new(level_2(|_| ())).in_revision_1();
-    world.bootstrap(A).unwrap();
-    let checkpoint = world.store.checkpoint().unwrap();
-    world.save(1, "1:[,~)->2").unwrap();
-    world.sync(A).unwrap();
-    world.store.rollback(&checkpoint).unwrap();
-    let future = || {
-        Err(Error::DeltaVersionFuture {
-            cursor: 2,
-            durable: 1,
-        })
-    };
-    assert_eq!([world.sync(A), world.sync(A)], [future(), future()]);
-}
-
-/// Covers hazard H21 of the specification.
-#[test]
-fn a_hole_in_the_log_stops_all_cursors_before_it() {
-    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1").in_revision_1();
-    world.save(1, "1:[,~)->2").unwrap();
-    // Simulates a writer that does not write deltas.
-    world.put_routes("1:[,~)->3");
-    world.put_number(keys::VERSION, 3);
-    let gap = || Err(Error::DeltaVersionGap { version: 3 });
-    world.sync_by(A, 2).unwrap();
-    assert_eq!((world.sync(A), world.sync(A)), (gap(), gap()));
-    assert_eq!(world.sync(B), gap());
-    // A later save does not repair the gap.
-    world.save(3, "1:[,~)->4").unwrap();
-    assert_eq!(world.sync(A), gap());
-    assert_eq!(world.engine(A).0, 2);
-}
-
-/// Covers hazard H22 of the specification.
-#[test]
-fn ring_and_live_table_differ_after_a_registration() {
-    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
-    world.sync(A).unwrap();
-    world.engines[A].update_route("m".into(), None, 9);
-    let engine = &world.engines[A];
-    assert_eq!(engine.lookup(b"x").unwrap().group, 9);
-    assert_eq!(engine.owner_at(1, b"x"), Some(Some(1)));
 }

@@ -5,10 +5,9 @@ use concord_systems::catalog::codec::{encode_number, encode_route};
 use concord_systems::catalog::durable::{
     next_route_id, next_route_id_at, routes_at, snapshot_at, version, version_at,
 };
-use concord_systems::catalog::strategy::ScanEnd;
 use concord_systems::catalog::{Admission, Error, Level, Route, Settings, Store, keys};
 
-use super::world::{MAX, World, code, level_1, level_2, references, routes, text};
+use super::world::{LEVEL_1, LEVEL_2, MAX, World, code, references, routes, text};
 
 #[test]
 fn a_catalog_without_records_is_at_version_0_without_routes() {
@@ -43,7 +42,7 @@ fn snapshot_at_an_old_timestamp_returns_the_old_table() {
 
 #[test]
 fn routes_are_read_in_catalog_order() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.put_routes("1:[m,~)->1 2:[m,z)->1 3:[m,n)->1 4:[,~)->1 5:[m,~)->1 6:[,a)->1 7:[m,z)->2");
     let expected = "6:[,a)->1 4:[,~)->1 3:[m,n)->1 2:[m,z)->1 7:[m,z)->2 1:[m,~)->1 5:[m,~)->1";
     assert_eq!(world.durable(), (0, expected.into()));
@@ -53,7 +52,7 @@ fn routes_are_read_in_catalog_order() {
 fn snapshot_reads_all_pages_of_routes() {
     // Upstream reads in pages of 256.
     for count in [255, 256, 257, 512, 700] {
-        let mut world = World::new(level_2(|_| ()));
+        let mut world = World::new(LEVEL_2);
         let key = |at: u64| Bytes::copy_from_slice(&at.to_be_bytes());
         let table = (1..=count).map(|id| Route {
             start: key(id - 1),
@@ -105,7 +104,7 @@ fn first_bad_record_in_key_order_determines_the_error() {
         ),
     ];
     for (records, expected) in cases {
-        let mut world = World::new(level_1(|_| ()));
+        let mut world = World::new(LEVEL_1);
         for (key, value) in records {
             world.put(key, value);
         }
@@ -115,7 +114,7 @@ fn first_bad_record_in_key_order_determines_the_error() {
 
 #[test]
 fn invalid_record_errors_describe_the_cause() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.put(keys::route(3), encoded("4:[,~)->1"));
     let mismatch = Error::RouteKeyIdMismatch { key: 3, record: 4 };
     assert_eq!(world.snapshot(), Err(mismatch));
@@ -126,7 +125,7 @@ fn invalid_record_errors_describe_the_cause() {
 
 #[test]
 fn deleted_and_expired_records_are_ignored() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,m)->1 2:[m,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,m)->1 2:[m,~)->1");
     world.delete(keys::route(1));
     assert_eq!(world.durable(), (1, "2:[m,~)->1".into()));
     let (store, key) = (&mut world.store, keys::route(2));
@@ -138,7 +137,7 @@ fn deleted_and_expired_records_are_ignored() {
 
 #[test]
 fn version_error_takes_precedence_over_route_errors() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.put(keys::route(1), "broken");
     world.put(keys::VERSION, "broken");
     assert_eq!(code(world.snapshot()), "catalog_invalid_version_record");
@@ -153,7 +152,7 @@ fn version_error_takes_precedence_over_route_errors() {
 
 #[test]
 fn reads_below_the_retained_timestamp_fail() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     world.save(1, "1:[,~)->2").unwrap();
     world.store.compact(2).unwrap();
     let compacted = || Error::ReadTsCompacted { ts: 1, retained: 2 };
@@ -166,7 +165,7 @@ fn reads_below_the_retained_timestamp_fail() {
 
 #[test]
 fn next_route_id_falls_back_to_the_floor() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.put_routes("5:[,m)->1 3:[m,~)->1");
     let next = |world: &World| next_route_id(&world.store, &world.settings);
     assert_eq!(next(&world), Ok(6));
@@ -188,22 +187,20 @@ fn next_route_id_falls_back_to_the_floor() {
 
 #[test]
 fn level_1_reader_rejects_level_2_records() {
-    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
-    world.settings = level_1(|_| ());
+    let mut world = World::saved(LEVEL_2, "1:[,~)->1");
+    world.settings = LEVEL_1;
     assert_eq!(code(world.snapshot()), "catalog_invalid_route_record");
     // Level 2 can read a catalog written at level 1.
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
-    world.settings = level_2(|_| ());
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
+    world.settings = LEVEL_2;
     assert_eq!(world.durable(), (1, "1:[,~)->1".into()));
 }
 
 #[test]
-fn inclusive_scan_does_not_affect_catalog_reads() {
-    for scan_end in [ScanEnd::Excluded, ScanEnd::Included] {
-        let mut world = World::saved(level_1(|how| how.scan_end = scan_end), "1:[,~)->1");
-        world.put(keys::ROUTE_END, encode_number(1));
-        assert_eq!(world.durable(), (1, "1:[,~)->1".into()));
-    }
+fn key_after_the_routes_does_not_affect_catalog_reads() {
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
+    world.put(keys::ROUTE_END, encode_number(1));
+    assert_eq!(world.durable(), (1, "1:[,~)->1".into()));
 }
 
 fn encoded(table: &str) -> Bytes {

@@ -8,7 +8,7 @@ use concord_systems::catalog::store::Memory;
 use concord_systems::catalog::{Engine, EngineOptions, Level, Settings, Store, keys};
 
 use super::watched::{Watch, Watched};
-use super::world::{A, B, World, code, level_1, level_2};
+use super::world::{A, B, LEVEL_1, LEVEL_2, World, code};
 use crate::splitting_at;
 
 const LEVELS: [Settings; 2] = [Settings::strict(Level::One), Settings::strict(Level::Two)];
@@ -63,7 +63,7 @@ fn engine_follows_a_restored_store_after_any_number_of_saves() {
 
 #[test]
 fn lost_versions_leave_the_history_although_later_deltas_cover_them() {
-    let mut world = restored(level_2(|_| ()), true);
+    let mut world = restored(LEVEL_2, true);
     for groups in [[3, 3], [4, 4], [2, 5]] {
         save(&mut world, groups);
     }
@@ -92,7 +92,7 @@ fn split_and_bootstrap_follow_a_restored_store() {
 
 #[test]
 fn late_reload_does_not_replace_a_newer_table() {
-    let mut world = restored(level_1(|_| ()), false);
+    let mut world = restored(LEVEL_1, false);
     let settings = world.settings;
     let Step::Next(late) =
         Syncing::begin(0).advance(&world.store, &mut world.engines[A], &settings)
@@ -133,7 +133,7 @@ fn sync_discards_an_update_of_the_engine() {
 
 #[test]
 fn sync_keeps_hotspot_splits_and_their_loads() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     world.engines[A] = Engine::new(world.settings, splitting_at(2));
     world.sync(A).unwrap();
     for key in [b"m", b"m", b"c", b"c", b"x"] {
@@ -147,7 +147,7 @@ fn sync_keeps_hotspot_splits_and_their_loads() {
 
 #[test]
 fn compaction_costs_an_engine_no_history() {
-    let mut world = World::saved(level_2(|_| ()), "1:[,m)->1 2:[m,~)->1");
+    let mut world = World::saved(LEVEL_2, "1:[,m)->1 2:[m,~)->1");
     world.sync(A).unwrap();
     save(&mut world, [1, 2]);
     world.store.compact(2).unwrap();
@@ -157,7 +157,7 @@ fn compaction_costs_an_engine_no_history() {
 
 #[test]
 fn sync_passes_a_hole_in_the_log() {
-    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_2, "1:[,~)->1");
     world.sync(A).unwrap();
     world.put_routes("1:[,~)->3");
     world.put_number(keys::VERSION, 2);
@@ -169,7 +169,7 @@ fn sync_passes_a_hole_in_the_log() {
 
 #[test]
 fn node_without_routes_leaves_the_first_table_to_another() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.engines[A] = Engine::new(world.settings, EngineOptions::default());
     assert!(world.bootstrap(A).unwrap().is_unseeded());
     world.bootstrap(B).unwrap();

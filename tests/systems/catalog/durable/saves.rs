@@ -3,10 +3,9 @@
 use bytes::Bytes;
 use concord_systems::catalog::codec::encode_number;
 use concord_systems::catalog::durable::snapshot_at;
-use concord_systems::catalog::strategy::Counter;
 use concord_systems::catalog::{Admission, Error, Level, SavePlan, Settings, Store, keys};
 
-use super::world::{MAX, World, code, level_1, level_2, outline, references, text};
+use super::world::{LEVEL_1, LEVEL_2, MAX, World, code, outline, references, text};
 
 #[test]
 fn a_save_commits_the_normalised_table() {
@@ -69,7 +68,7 @@ fn save_detects_a_change_in_any_route_field() {
         assert!(!outline(plan.mutations()).contains("route"));
     }
     // Only level 2 stores the split timestamp.
-    let plan = World::saved(level_2(|_| ()), before)
+    let plan = World::saved(LEVEL_2, before)
         .prepare(1, "1:[b,m)->1*1^2@5")
         .unwrap();
     assert!(outline(plan.mutations()).starts_with("route/1 "));
@@ -77,7 +76,7 @@ fn save_detects_a_change_in_any_route_field() {
 
 #[test]
 fn an_unchanged_route_keeps_its_commit_timestamp() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,m)->1 2:[m,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,m)->1 2:[m,~)->1");
     let saved = world.save(1, "1:[,m)->1 2:[m,~)->2").unwrap();
     assert_eq!((saved.version, saved.commit_ts), (2, 2));
     let latest = |id| world.store.latest_commit_ts(&keys::route(id)).unwrap();
@@ -121,7 +120,7 @@ fn save_errors_follow_the_check_order() {
     let invalid = format!("2:[,n)->1 0:[m,x)->1 {max}");
     let route_max = keys::route(MAX);
 
-    let mut world = World::saved(level_2(|_| ()), "4:[,~)->1");
+    let mut world = World::saved(LEVEL_2, "4:[,~)->1");
     world.put_routes(&max);
     world.put([keys::ROUTE_PREFIX, b"stray"].concat(), "");
     world.put(keys::NEXT_ROUTE_ID, "broken");
@@ -148,7 +147,7 @@ fn save_errors_follow_the_check_order() {
     assert_eq!(fails(&world, 5, &retired_max), "catalog_version_overflow");
 
     // The same store without the write at the maximum timestamp.
-    let mut world = World::saved(level_2(|_| ()), "4:[,~)->1");
+    let mut world = World::saved(LEVEL_2, "4:[,~)->1");
     world.put_number(keys::VERSION, 5);
     world.put_routes(&max);
     world.put([keys::ROUTE_PREFIX, b"stray"].concat(), "");
@@ -175,7 +174,7 @@ fn save_errors_follow_the_check_order() {
 
 #[test]
 fn first_invalid_desired_route_determines_the_error() {
-    let world = World::new(level_1(|_| ()));
+    let world = World::new(LEVEL_1);
     let fails = |table| world.prepare(0, table).unwrap_err();
     assert_eq!(
         fails("1:[,m)->1 1:[m,~)->0"),
@@ -215,7 +214,7 @@ fn permissive_admission_accepts_overlaps_and_retired_ids() {
 
 #[test]
 fn ids_that_were_skipped_are_retired() {
-    let mut world = World::saved(level_1(|_| ()), "5:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "5:[,~)->1");
     let retired = Error::RouteIdRetired {
         route_id: 3,
         next: 6,
@@ -252,15 +251,8 @@ fn next_id_is_the_maximum_of_stored_and_used_ids() {
 }
 
 #[test]
-fn recomputed_next_id_reuses_route_ids() {
-    let mut world = World::saved(
-        level_1(|how| how.counter = Counter::Recomputed),
-        "1:[,m)->1 2:[m,~)->1",
-    );
-    world.save(1, "1:[,~)->1").unwrap();
-    let split = world.split(2, 1, "g").unwrap();
-    assert_eq!(split.left.id, 2, "the id of a route that left");
-    let mut world = World::saved(level_1(|_| ()), "1:[,m)->1 2:[m,~)->1");
+fn split_does_not_reuse_the_id_of_a_removed_route() {
+    let mut world = World::saved(LEVEL_1, "1:[,m)->1 2:[m,~)->1");
     world.save(1, "1:[,~)->1").unwrap();
     assert_eq!(world.split(2, 1, "g").unwrap().left.id, 3);
 }
@@ -277,13 +269,13 @@ fn commit_timestamp_is_chosen_at_write_time() {
 
 #[test]
 fn save_commits_at_or_after_the_largest_picked_timestamp() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     let mut plan = world.prepare(1, "1:[,~)->2").unwrap();
     assert_eq!(plan.pick_ts(&world.store), Ok(2));
     world.put_at("user", "x", 10);
     assert_eq!(plan.pick_ts(&world.store), Ok(11));
     // As after a rollback of the store: the plan keeps its timestamp, although `pick_ts` does not report it.
-    let mut old = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut old = World::saved(LEVEL_1, "1:[,~)->1");
     assert_eq!(plan.pick_ts(&old.store), Ok(2));
     assert_eq!(old.apply(plan.clone()).unwrap().commit_ts, 11);
     world.put_at("user", "x", 20);
@@ -292,7 +284,7 @@ fn save_commits_at_or_after_the_largest_picked_timestamp() {
 
 #[test]
 fn save_fails_on_timestamp_overflow() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     let mut plan = world.prepare(1, "1:[,~)->2").unwrap();
     assert_eq!(plan.pick_ts(&world.store), Ok(2));
     world.put_at("user", "x", MAX);
@@ -301,7 +293,7 @@ fn save_fails_on_timestamp_overflow() {
     assert_eq!(plan.pick_ts(&world.store), Err(Error::VersionOverflow));
     assert_eq!(world.apply(plan), Err(Error::VersionOverflow));
     // The maximum timestamp itself is usable.
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     world.put_at("user", "x", MAX - 1);
     assert_eq!(world.save(1, "1:[,~)->2").unwrap().commit_ts, MAX);
     assert_eq!(world.durable(), (2, "1:[,~)->2".into()));
@@ -330,7 +322,7 @@ fn a_foreign_write_to_a_key_of_the_batch_is_a_conflict() {
         keys::NEXT_ROUTE_ID.into(),
     ];
     for key in keys {
-        let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+        let mut world = World::saved(LEVEL_1, "1:[,~)->1");
         let plan: SavePlan = world.prepare(1, "1:[,~)->2").unwrap();
         world.put(key, encode_number(1));
         let before = world.store.clone();
@@ -344,7 +336,7 @@ fn a_foreign_write_to_a_key_of_the_batch_is_a_conflict() {
 
 #[test]
 fn saved_table_is_readable_at_its_commit_timestamp() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(LEVEL_1);
     world.put_at("user", "x", 7);
     let saved = world.save(0, "1:[,~)->1").unwrap();
     world.save(1, "1:[,~)->2").unwrap();

@@ -3,17 +3,15 @@
 use common::cases;
 use concord_systems::catalog::codec::{decode_delta, encode_number};
 use concord_systems::catalog::delta::Change;
-use concord_systems::catalog::durable::Step;
-use concord_systems::catalog::strategy::{SplitDelta, StaleAfterSplit};
 use concord_systems::catalog::{Error, Route, RouteState, Settings, Store, keys};
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-use super::world::{A, B, MAX, World, code, level_1, level_2, outline, references, routes, text};
+use super::world::{A, LEVEL_1, LEVEL_2, MAX, World, code, outline, references, text};
 
 #[test]
 fn children_inherit_group_and_state_and_name_their_parent() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,m)->1*3^7 4:[m,~)->2");
+    let mut world = World::saved(LEVEL_1, "1:[,m)->1*3^7 4:[m,~)->2");
     let plan = world.plan(1, 1, "g").unwrap();
     assert_eq!((plan.read_ts(), plan.next_version()), (1, 2));
     let (left, right) = plan.children();
@@ -39,7 +37,7 @@ fn children_inherit_group_and_state_and_name_their_parent() {
 
 #[test]
 fn at_level_2_records_and_delta_hold_the_commit_timestamp() {
-    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_2, "1:[,~)->1");
     let plan = world.plan(1, 1, "g").unwrap();
     assert!(plan.mutations().is_empty());
     // After an intervening write, the split records its actual commit timestamp.
@@ -65,7 +63,7 @@ fn at_level_2_records_and_delta_hold_the_commit_timestamp() {
 
 #[test]
 fn second_split_overwrites_the_split_timestamp() {
-    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_2, "1:[,~)->1");
     world.split(1, 1, "g").unwrap();
     let split = world.split(2, 3, "m").unwrap();
     assert_eq!(
@@ -79,21 +77,8 @@ fn second_split_overwrites_the_split_timestamp() {
 }
 
 #[test]
-fn split_without_a_delta_leaves_a_version_gap() {
-    let gap = Err(Error::DeltaVersionGap { version: 2 });
-    for (choice, expected) in [(SplitDelta::Written, Ok(())), (SplitDelta::Omitted, gap)] {
-        let mut world =
-            World::saved(level_2(|how| how.split_delta = choice), "1:[,~)->1").in_revision_1();
-        world.sync(B).unwrap();
-        world.split(1, 1, "g").unwrap();
-        assert_eq!(world.sync(B), expected);
-        assert_eq!(world.engine(B).0, if expected.is_ok() { 2 } else { 1 });
-    }
-}
-
-#[test]
 fn the_split_key_must_be_inside_the_route() {
-    let world = World::saved(level_1(|_| ()), "1:[c,m)->1 2:[m,~)->1");
+    let world = World::saved(LEVEL_1, "1:[c,m)->1 2:[m,~)->1");
     let fails = |id, key| code(world.plan(1, id, key));
     let (boundary, outside) = (
         "distribution_split_key_at_boundary",
@@ -108,7 +93,7 @@ fn the_split_key_must_be_inside_the_route() {
     assert_eq!(fails(2, "l"), outside);
     assert!(world.plan(1, 1, "c\0").is_ok() && world.plan(1, 1, "lz").is_ok());
     assert!(world.plan(1, 2, "zzzz").is_ok());
-    let world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let world = World::saved(LEVEL_1, "1:[,~)->1");
     assert_eq!(code(world.plan(1, 1, "")), boundary);
 }
 
@@ -168,7 +153,7 @@ fn split_errors_follow_the_check_order() {
 
 #[test]
 fn split_can_use_the_largest_route_ids() {
-    let mut world = World::saved(level_1(|_| ()), "4:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "4:[,~)->1");
     world.put_number(keys::NEXT_ROUTE_ID, MAX - 2);
     let plan = world.plan(1, 4, "g").unwrap();
     let expected = format!(
@@ -186,7 +171,7 @@ fn split_can_use_the_largest_route_ids() {
 
 #[test]
 fn lagging_next_id_does_not_reuse_live_ids() {
-    let mut world = World::saved(level_1(|_| ()), "5:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "5:[,~)->1");
     world.put_number(keys::NEXT_ROUTE_ID, 2);
     let split = world.split(1, 5, "g").unwrap();
     assert_eq!((split.left.id, split.right.id), (6, 7));
@@ -207,7 +192,7 @@ fn split_after_a_concurrent_save_is_a_conflict() {
 
 #[test]
 fn split_commit_errors_follow_the_check_order() {
-    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_2, "1:[,~)->1");
     let plan = world.plan(1, 1, "g").unwrap();
     let read_ts = plan.read_ts();
     // Backdates writes of another table, an undecodable floor and another version.
@@ -217,7 +202,7 @@ fn split_commit_errors_follow_the_check_order() {
     let mut full = world.clone();
     assert_eq!(full.commit(A, plan.clone()), Err(Error::VersionOverflow));
 
-    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_2, "1:[,~)->1");
     world.put_at(keys::DELTA_FLOOR, "broken", read_ts);
     world.put_at(keys::VERSION, encode_number(4), read_ts);
     world.put_number(keys::VERSION, 5);
@@ -251,13 +236,10 @@ fn split_fails_on_timestamp_overflow() {
 
 #[test]
 fn split_returns_its_own_version_after_a_later_save() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     let plan = world.plan(1, 1, "g").unwrap();
     let settings = world.settings;
-    let Step::Done(split) = plan.advance(&mut world.store, &settings) else {
-        panic!("the reference commits in one step");
-    };
-    let split = split.unwrap();
+    let split = plan.commit(&mut world.store, &settings).unwrap();
     world.save(2, "2:[,~)->8").unwrap();
     split
         .adopt(&world.store, &mut world.engines[A], &settings)
@@ -270,22 +252,16 @@ fn split_returns_its_own_version_after_a_later_save() {
 
 #[test]
 fn a_node_that_is_ahead_ignores_its_split() {
-    for (choice, expected) in [
-        (StaleAfterSplit::Ignored, Ok(2)),
-        (
-            StaleAfterSplit::Reported,
-            Err("engine_snapshot_version_stale"),
-        ),
-    ] {
-        let mut world = World::saved(level_1(|how| how.stale_after_split = choice), "1:[,~)->1")
-            .in_revision_1();
-        world.engines[A]
-            .apply_snapshot(9, &routes("1:[,~)->3"))
-            .unwrap();
-        let split = world.split(1, 1, "g").map(|split| split.version);
-        assert_eq!(split.map_err(|error| error.code()), expected);
-        assert_eq!((world.durable().0, world.engine(A).0), (2, 9));
-    }
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
+    let plan = world.plan(1, 1, "g").unwrap();
+    let split = plan.commit(&mut world.store, &LEVEL_1).unwrap();
+    world.save(2, "2:[,~)->3").unwrap();
+    world.sync(A).unwrap();
+    assert_eq!(
+        split.adopt(&world.store, &mut world.engines[A], &LEVEL_1),
+        Ok(())
+    );
+    assert_eq!(world.engine(A), (3, "2:[,~)->3".into()));
 }
 
 /// Generates a table without overlaps, from cut points and an optional owner for each interval.

@@ -6,7 +6,7 @@ use concord_systems::catalog::durable::{Step, Syncing};
 use concord_systems::catalog::limits::DEFAULT_BATCH;
 use concord_systems::catalog::{Engine, Error, keys};
 
-use super::world::{A, B, World, level_1, level_2, references, routes};
+use super::world::{A, B, LEVEL_1, LEVEL_2, World, references, routes};
 use crate::with_default_route;
 
 #[test]
@@ -28,22 +28,8 @@ fn sync_loads_newer_versions() {
 }
 
 #[test]
-fn level_1_sync_does_not_change_a_newer_engine() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1").in_revision_1();
-    world.engines[A]
-        .apply_snapshot(5, &routes("9:[,~)->9"))
-        .unwrap();
-    world.put(
-        keys::route(1),
-        "broken: routes that are not newer are not read",
-    );
-    assert_eq!(world.sync(A), Ok(()));
-    assert_eq!(world.engine(A), (5, "9:[,~)->9".into()));
-}
-
-#[test]
 fn sync_reports_the_version_read_in_its_first_phase() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->2");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->2");
     let settings = world.settings;
     let half = |world: &mut World, node: usize, steps| {
         let mut sync = Syncing::begin(0);
@@ -83,7 +69,7 @@ fn sync_reports_the_version_read_in_its_first_phase() {
 
 #[test]
 fn version_and_routes_are_read_at_one_timestamp() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     let settings = world.settings;
     let sync = Syncing::begin(0);
     let Step::Next(sync) = sync.advance(&world.store, &mut world.engines[A], &settings) else {
@@ -97,7 +83,7 @@ fn version_and_routes_are_read_at_one_timestamp() {
 
 #[test]
 fn failed_sync_keeps_the_engine_and_the_next_sync_retries() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     world.sync(A).unwrap();
     world.save(1, "1:[,~)->2").unwrap();
     world.put(keys::route(2), "broken");
@@ -116,7 +102,7 @@ fn failed_sync_keeps_the_engine_and_the_next_sync_retries() {
 
 /// Returns a level 2 world after `count` saves, each with a new group.
 fn saves(count: u64) -> World {
-    let mut world = World::new(level_2(|_| ()));
+    let mut world = World::new(LEVEL_2);
     for version in 0..count {
         let table = format!("1:[,~)->{}", version + 1);
         world.save(version, &table).unwrap();
@@ -152,9 +138,9 @@ fn non_positive_batch_size_uses_the_default() {
 #[test]
 fn a_cursor_before_the_log_is_reset() {
     // Written at level 1, so there is no log.
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
     world.save(1, "1:[,~)->2").unwrap();
-    world.settings = level_2(|_| ());
+    world.settings = LEVEL_2;
     world.engines[A] = Engine::new(world.settings, with_default_route());
     world.sync_by(A, 1).unwrap();
     assert_eq!(world.engine(A), (2, "1:[,~)->2".into()));
@@ -162,16 +148,19 @@ fn a_cursor_before_the_log_is_reset() {
 
 #[test]
 fn deltas_before_an_invalid_delta_stay_applied() {
-    let mut world = saves(3).in_revision_1();
+    let mut world = saves(3);
     // A delta that decodes but that the engine rejects.
     let overlapping = routes("1:[,m)->1 2:[,~)->1").into_iter();
     let overlapping = Delta::new(1, overlapping.map(Change::upsert).collect());
     let record = encode_delta(&overlapping, &world.settings).unwrap();
     world.put(keys::delta(2), record);
     let order = Error::SnapshotRouteOrder { left: 1, right: 2 };
-    assert_eq!(world.sync(A), Err(order.clone()));
-    assert_eq!(world.engine(A), (1, "1:[,~)->1".into()));
     assert_eq!(world.sync(A), Err(order));
+    assert_eq!(world.engine(A), (1, "1:[,~)->1".into()));
+
+    // The delta was written later than the table that it changes, so the next sync reloads the engine.
+    assert_eq!(world.sync(A), Ok(()));
+    assert_eq!(world.engine(A), world.durable());
 }
 
 #[test]

@@ -7,7 +7,6 @@ use concord_systems::catalog::durable::{
 };
 use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::catalog::store::{Memory, Mutation, Op};
-use concord_systems::catalog::strategy::{Fixes, Strategies};
 use concord_systems::catalog::{Admission, Engine, Error, Level, Route, Settings, Store, keys};
 
 use crate::unless_zero;
@@ -15,15 +14,8 @@ use crate::with_default_route;
 
 pub(super) const MAX: u64 = u64::MAX;
 
-/// Returns the strict level 1 reference settings, modified by `change`.
-pub(super) fn level_1(change: impl FnOnce(&mut Strategies)) -> Settings {
-    but(Settings::strict(Level::One), change)
-}
-
-/// Returns the strict level 2 reference settings, modified by `change`.
-pub(super) fn level_2(change: impl FnOnce(&mut Strategies)) -> Settings {
-    but(Settings::strict(Level::Two), change)
-}
+pub(super) const LEVEL_1: Settings = Settings::strict(Level::One);
+pub(super) const LEVEL_2: Settings = Settings::strict(Level::Two);
 
 /// Returns the reference settings for every level and admission mode.
 pub(super) fn references() -> [Settings; 4] {
@@ -35,11 +27,6 @@ pub(super) fn references() -> [Settings; 4] {
         .concat()
         .try_into()
         .expect("two by two")
-}
-
-fn but(mut settings: Settings, change: impl FnOnce(&mut Strategies)) -> Settings {
-    change(&mut settings.strategies);
-    settings
 }
 
 /// A store and three running nodes.
@@ -59,7 +46,7 @@ impl World {
         let engine = Engine::new(settings, with_default_route());
         Self {
             settings,
-            store: Memory::with_defects(settings.strategies),
+            store: Memory::default(),
             engines: [engine.clone(), engine.clone(), engine],
         }
     }
@@ -69,12 +56,6 @@ impl World {
         let mut world = Self::new(settings);
         world.save(0, table).unwrap();
         world
-    }
-
-    /// Returns the world with engines that follow revision 1 of the specification.
-    pub(super) fn in_revision_1(self) -> Self {
-        let engines = self.engines.map(|engine| engine.with_fixes(Fixes::NONE));
-        Self { engines, ..self }
     }
 
     pub(super) fn prepare(&self, expected: u64, table: &str) -> Result<SavePlan, Error> {

@@ -2,10 +2,9 @@
 
 use bytes::Bytes;
 use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::strategy::{DeltaBase, Fixes, Strategies};
 use concord_systems::catalog::{Engine, Level, Settings};
 
-use super::{code, delta, empty, key, owner, register, stats, table};
+use super::{code, delta, empty, key, register, stats, table};
 use crate::with_default_route;
 
 /// Returns a level 2 engine at version 1 with this table.
@@ -40,30 +39,14 @@ fn the_first_delta_drops_routes_without_id() {
 }
 
 #[test]
-fn later_deltas_keep_only_the_last_route_without_id() {
-    let mut engine = at_one("1:[b,c)→1").with_fixes(Fixes::NONE);
+fn without_a_history_later_deltas_keep_only_the_last_route_without_id() {
+    let mut engine = empty(Level::One);
+    engine.apply_snapshot(1, &table("1:[b,c)→1")).unwrap();
     register(&mut engine, "0:[e,f)→2 0:[a,b)→3 0:[e,g)→4");
     engine.apply_delta(&delta(1, "2:[x,∞)→5", &[1])).unwrap();
     assert_eq!(stats(&engine), "0:[e,g)→4 2:[x,∞)→5");
     engine.apply_delta(&delta(2, "", &[])).unwrap();
     assert_eq!(stats(&engine), "0:[e,g)→4 2:[x,∞)→5");
-}
-
-/// Revision 1 keeps a registered route through deltas (H19). At level 1, the next snapshot repairs the drift.
-#[test]
-fn drift_fails_every_delta_and_heals_with_a_snapshot() {
-    let mut engine = at_one("1:[,∞)→1").with_fixes(Fixes::NONE);
-    register(&mut engine, "0:[b,c)→2");
-    for _ in 0..2 {
-        let failed = engine.apply_delta(&delta(1, "1:[,∞)→3", &[]));
-        assert_eq!(code(failed), Err("engine_snapshot_route_order"));
-        assert_eq!(stats(&engine), "1:[,∞)→1 0:[b,c)→2");
-    }
-    let split = delta(1, "2:[,bb)→3 3:[bb,∞)→3", &[1]);
-    let failed = engine.apply_delta(&split);
-    assert_eq!(code(failed), Err("engine_snapshot_route_overlap"));
-    engine.apply_snapshot(2, &table("1:[,∞)→3")).unwrap();
-    assert_eq!(owner(&engine, "b").as_deref(), Some("1:[,∞)→3"));
 }
 
 #[test]
@@ -127,23 +110,6 @@ fn a_put_keeps_the_load_of_its_id() {
     let change = delta(1, "2:[c,d)→2 4:[d,e)→2", &[3]);
     engine.apply_delta(&change).unwrap();
     assert_eq!(stats(&engine), "1:[a,c)→1*4 2:[c,d)→2*5 4:[d,e)→2");
-}
-
-#[test]
-fn unchecked_delta_base_skips_a_version() {
-    let settings = Settings {
-        strategies: Strategies {
-            delta_base: DeltaBase::Unchecked,
-            ..Strategies::CORRECT
-        },
-        ..Settings::strict(Level::Two)
-    };
-    let mut engine = Engine::new(settings, with_default_route());
-    engine
-        .apply_delta(&delta(1, "2:[m,∞)→7", &[]))
-        .expect_err("the default route is in the way");
-    engine.apply_delta(&delta(1, "", &[])).unwrap();
-    assert_eq!((stats(&engine).as_str(), engine.version()), ("0:[,∞)→1", 2));
 }
 
 #[test]

@@ -1,24 +1,16 @@
 //! The commit guard (spec 13.7).
 
-use concord_systems::catalog::strategy::{Fixes, Guard, Strategies};
 use concord_systems::catalog::{Engine, Level, Settings};
 
-use super::{code, delta, empty, key, register, table};
+use super::{code, delta, empty, key, table};
 use crate::with_default_route;
 
 const VIOLATION: Result<(), &str> = Err("composed1_violation");
 const FORGOTTEN: Result<(), &str> = Err("composed1_version_gcd");
 
 /// Returns an engine in which group 1 owned all keys, and then the keys from m moved to group 2.
-fn moved(guard: Guard) -> Engine {
-    let settings = Settings {
-        strategies: Strategies {
-            guard,
-            ..Strategies::CORRECT
-        },
-        ..Settings::strict(Level::Two)
-    };
-    let mut engine = Engine::new(settings, with_default_route());
+fn moved() -> Engine {
+    let mut engine = Engine::new(Settings::strict(Level::Two), with_default_route());
     let change = delta(0, "1:[,m)→1 2:[m,∞)→2", &[]);
     engine.apply_delta(&change).unwrap();
     engine
@@ -36,7 +28,7 @@ fn verdict(
 
 #[test]
 fn keys_must_belong_to_the_group_at_the_observed_and_the_current_version() {
-    let engine = moved(Guard::Both);
+    let engine = moved();
     let judged = [
         (1, 0, &["a"][..], Ok(())),
         (1, 0, &["a", "x"], VIOLATION),
@@ -54,19 +46,8 @@ fn keys_must_belong_to_the_group_at_the_observed_and_the_current_version() {
 }
 
 #[test]
-fn each_guard_mutant_skips_one_version_check() {
-    let both = |guard| {
-        let engine = moved(guard);
-        [(1, 0), (2, 0)].map(|(group, observed)| verdict(&engine, group, Some(observed), &["x"]))
-    };
-    assert_eq!(both(Guard::Both), [VIOLATION, VIOLATION]);
-    assert_eq!(both(Guard::Observed), [Ok(()), VIOLATION]);
-    assert_eq!(both(Guard::Current), [VIOLATION, Ok(())]);
-}
-
-#[test]
 fn guard_accepts_group_zero_and_unpinned_transactions() {
-    let engine = moved(Guard::Both);
+    let engine = moved();
     assert_eq!(verdict(&engine, 0, Some(77), &["a", "x"]), Ok(()));
     assert_eq!(verdict(&engine, 3, None, &["a", "x"]), Ok(()));
 }
@@ -90,7 +71,7 @@ fn unowned_keys_violate_the_guard() {
 
 #[test]
 fn unknown_version_takes_precedence_over_key_errors() {
-    let engine = moved(Guard::Both);
+    let engine = moved();
     assert_eq!(verdict(&engine, 1, Some(2), &["x"]), FORGOTTEN);
     assert_eq!(verdict(&engine, 1, Some(2), &[]), FORGOTTEN);
     let mut late = empty(Level::Two);
@@ -100,7 +81,7 @@ fn unknown_version_takes_precedence_over_key_errors() {
 
 #[test]
 fn version_evicted_from_the_ring_is_unknown() {
-    let mut engine = moved(Guard::Both);
+    let mut engine = moved();
     for version in 2..=31 {
         engine.apply_delta(&delta(version - 1, "", &[])).unwrap();
     }
@@ -108,14 +89,4 @@ fn version_evicted_from_the_ring_is_unknown() {
     engine.apply_delta(&delta(31, "", &[])).unwrap();
     assert_eq!(verdict(&engine, 1, Some(0), &["a"]), FORGOTTEN);
     assert_eq!(verdict(&engine, 1, Some(1), &["a"]), Ok(()));
-}
-
-/// In revision 1, the guard accepts a group to which the engine no longer routes a key (H22).
-#[test]
-fn guard_uses_the_ring_and_routing_uses_the_live_table() {
-    let mut engine = moved(Guard::Both).with_fixes(Fixes::NONE);
-    register(&mut engine, "0:[x,∞)→1");
-    assert_eq!(engine.lookup(b"x").map(|route| route.group), Some(1));
-    assert_eq!(verdict(&engine, 1, Some(1), &["x"]), VIOLATION);
-    assert_eq!(verdict(&engine, 2, Some(1), &["x"]), Ok(()));
 }

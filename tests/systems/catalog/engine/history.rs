@@ -1,6 +1,5 @@
 //! The history ring (spec 13.6).
 
-use concord_systems::catalog::strategy::{Ring, Strategies};
 use concord_systems::catalog::{Engine, Level, Settings};
 
 use super::{delta, empty, listed, register, stats, table};
@@ -110,18 +109,4 @@ fn level_one_keeps_no_history() {
     engine.apply_snapshot(1, &table("1:[,∞)→1")).unwrap();
     assert_eq!([0, 1].map(|version| at(&engine, version)), [None, None]);
     assert_eq!(current(&engine), None);
-}
-
-#[test]
-fn ring_variant_that_records_replaced_tables_is_stale() {
-    let settings = Settings {
-        strategies: Strategies {
-            ring: Ring::Replaced,
-            ..Strategies::CORRECT
-        },
-        ..Settings::strict(Level::Two)
-    };
-    let mut engine = Engine::new(settings, with_default_route());
-    engine.apply_snapshot(1, &table("1:[,∞)→2")).unwrap();
-    assert_eq!(at(&engine, 1).as_deref(), Some("0:[,∞)→1"));
 }

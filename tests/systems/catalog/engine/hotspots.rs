@@ -3,10 +3,9 @@
 use std::num::NonZeroU64;
 
 use concord_systems::catalog::engine::Access;
-use concord_systems::catalog::strategy::{HalfLoads, Halves, SecondLook, Strategies};
 use concord_systems::catalog::{Engine, EngineOptions, Level, Settings};
 
-use super::{counting, faulty, register, stats, table};
+use super::{counting, register, stats, table};
 
 /// Returns an engine at version 1 with this hotspot threshold and table.
 fn hot(threshold: u64, text: &str) -> Engine {
@@ -40,13 +39,13 @@ fn zero_threshold_disables_splits() {
 }
 
 #[test]
-fn reaching_the_threshold_splits_after_the_first_key() {
+fn reaching_the_threshold_splits_at_the_accessed_key() {
     let mut engine = hot(3, "1:[a,c)→5 2:[c,∞)→6");
     engine.record_access(b"b");
     engine.record_access(b"b");
     assert_eq!(stats(&engine), "1:[a,c)→5*2 2:[c,∞)→6");
     engine.record_access(b"b");
-    assert_eq!(stats(&engine), "0:[a,a0)→5 0:[a0,c)→5 2:[c,∞)→6");
+    assert_eq!(stats(&engine), "0:[a,b)→5 0:[b,c)→5 2:[c,∞)→6");
     assert_eq!(engine.version(), 1);
 }
 
@@ -56,7 +55,7 @@ fn hotspot_split_keeps_the_loads_of_other_routes() {
     engine.record_access(b"d");
     engine.record_access(b"b");
     engine.record_access(b"b");
-    assert_eq!(stats(&engine), "0:[a,a0)→1 0:[a0,c)→1 2:[c,e)→2*1");
+    assert_eq!(stats(&engine), "0:[a,b)→1 0:[b,c)→1 2:[c,e)→2*1");
 }
 
 #[test]
@@ -70,36 +69,13 @@ fn unsplittable_hot_route_resets_its_load() {
     assert_eq!(stats(&engine), "1:[a,a0)→1 2:[b,∞)→2*1");
 }
 
-/// A midpoint beyond the end is also rejected. Such a route owns no key, so only a faulty second phase reaches it.
-#[test]
-fn inverted_routes_are_not_split() {
-    let mut engine = counting(1);
-    register(&mut engine, "0:[b,a)→1");
-    assert!(!engine.split_if_due(0, 1, b"b"));
-    assert_eq!(stats(&engine), "0:[b,a)→1");
-}
-
 /// The correct behavior for defect D8.
 #[test]
 fn split_halves_keep_group_and_state() {
     let mut engine = hot(2, "1:[a,c)→4/1");
     engine.record_access(b"b");
     engine.record_access(b"b");
-    assert_eq!(stats(&engine), "0:[a,a0)→4/1 0:[a0,c)→4/1");
-}
-
-/// Reproduces upstream defect D8.
-#[test]
-fn active_halves_variant_unfences_a_fenced_route() {
-    let strategies = Strategies {
-        halves: Halves::Active,
-        ..Strategies::CORRECT
-    };
-    let mut engine = faulty(2, strategies);
-    engine.apply_snapshot(1, &table("1:[a,c)→4/1")).unwrap();
-    engine.record_access(b"b");
-    engine.record_access(b"b");
-    assert_eq!(stats(&engine), "0:[a,a0)→4 0:[a0,c)→4");
+    assert_eq!(stats(&engine), "0:[a,b)→4/1 0:[b,c)→4/1");
 }
 
 /// Covers hazard H4 (spec 14.2).
@@ -110,33 +86,7 @@ fn accesses_between_the_phases_are_lost_and_cause_no_second_split() {
     assert_eq!(begun, [access(1, false), access(2, true), access(3, true)]);
     assert!(engine.access_finish(b"b"));
     assert!(!engine.access_finish(b"b"));
-    assert_eq!(stats(&engine), "0:[a,a0)→1 0:[a0,c)→1");
-}
-
-#[test]
-fn skipped_recheck_splits_twice_for_one_threshold_crossing() {
-    let strategies = Strategies {
-        second_look: SecondLook::Skipped,
-        ..Strategies::CORRECT
-    };
-    let mut engine = faulty(2, strategies);
-    engine.apply_snapshot(1, &table("1:[a,c)→1")).unwrap();
-    let [_, _, _] = [(); 3].map(|()| engine.access_begin(b"b"));
-    assert!(engine.access_finish(b"b"));
-    assert!(engine.access_finish(b"b"));
-    assert_eq!(stats(&engine), "0:[a,a0)→1 0:[a0,a00)→1 0:[a00,c)→1");
-}
-
-#[test]
-fn kept_loads_variant_counts_accesses_twice() {
-    let strategies = Strategies {
-        half_loads: HalfLoads::Kept,
-        ..Strategies::CORRECT
-    };
-    let mut engine = faulty(1, strategies);
-    engine.apply_snapshot(1, &table("1:[a,c)→1")).unwrap();
-    engine.record_access(b"b");
-    assert_eq!(stats(&engine), "0:[a,a0)→1*1 0:[a0,c)→1*1");
+    assert_eq!(stats(&engine), "0:[a,b)→1 0:[b,c)→1");
 }
 
 #[test]
@@ -171,31 +121,19 @@ fn recheck_splits_a_replacement_route_that_is_hot() {
 fn halves_and_loads_vanish_with_the_next_snapshot() {
     let mut engine = hot(1, "1:[a,c)→1 2:[c,∞)→1");
     engine.record_access(b"b");
-    assert_eq!(stats(&engine), "0:[a,a0)→1 0:[a0,c)→1 2:[c,∞)→1");
+    assert_eq!(stats(&engine), "0:[a,b)→1 0:[b,c)→1 2:[c,∞)→1");
     engine
         .apply_snapshot(2, &table("1:[a,c)→1 2:[c,∞)→1"))
         .unwrap();
     assert_eq!(stats(&engine), "1:[a,c)→1 2:[c,∞)→1");
 }
 
-/// Covers hazard H3 (spec 14.2).
-#[test]
-fn a_hot_key_stays_in_the_right_half_and_the_table_grows() {
-    let mut engine = hot(1, "1:[a,z)→1");
-    for _ in 0..3 {
-        engine.record_access(b"b");
-    }
-    let grown = "0:[a,a0)→1 0:[a0,a00)→1 0:[a00,a000)→1 0:[a000,z)→1";
-    assert_eq!(stats(&engine), grown);
-}
-
 #[test]
 fn registered_routes_are_split_as_well() {
     let mut engine = counting(1);
-    register(&mut engine, "0:[b,d)→1 0:[b,e)→2 0:[b0,f)→3");
-    engine.record_access(b"b");
-    let split = "0:[b,d)→1 0:[b,b0)→2 0:[b0,e)→2 0:[b0,f)→3";
-    assert_eq!(stats(&engine), split);
+    register(&mut engine, "0:[b,e)→2");
+    engine.record_access(b"c");
+    assert_eq!(stats(&engine), "0:[b,c)→2 0:[c,e)→2");
 }
 
 #[test]
@@ -219,6 +157,6 @@ fn externally_set_loads_trigger_splits() {
     assert_eq!(stats(&engine), "1:[a,c)→1*1 2:[c,e)→2*2 3:[e,∞)→3");
     assert!(!engine.split_if_due(0, 1, b"b"));
     assert!(engine.split_if_due(1, 2, b"d"));
-    let split = "1:[a,c)→1*1 0:[c,c0)→2 0:[c0,e)→2 3:[e,∞)→3";
+    let split = "1:[a,c)→1*1 0:[c,d)→2 0:[d,e)→2 3:[e,∞)→3";
     assert_eq!(stats(&engine), split);
 }

@@ -1,4 +1,4 @@
-//! Tests the engine (spec 8, 13.5 to 13.7), its known defects and its hazards (spec 14).
+//! Tests the engine (spec 8, 13.5 to 13.7).
 //!
 //! Tables are written as in the spec: `1:[a,c)→2/3*4` is a route with its group, its state unless active and its
 //! load unless none. A zero byte of a key is written as `0`.
@@ -8,16 +8,13 @@ mod guard;
 mod history;
 mod hotspots;
 mod lookup;
-mod oracle;
 mod random;
-mod registrations;
 mod snapshots;
 mod updates;
 
 use bytes::Bytes;
 use concord_systems::catalog::delta::{Change, Delta};
 use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::strategy::{Fixes, Strategies};
 use concord_systems::catalog::{Engine, EngineOptions, Error, Level, Route, Settings};
 
 use crate::splitting_at;
@@ -27,18 +24,9 @@ fn empty(level: Level) -> Engine {
     Engine::new(Settings::strict(level), EngineOptions::default())
 }
 
-/// Returns an empty level 1 engine of revision 1 with this hotspot threshold.
+/// Returns an empty level 1 engine  with this hotspot threshold.
 fn counting(threshold: u64) -> Engine {
-    Engine::new(Settings::strict(Level::One), splitting_at(threshold)).with_fixes(Fixes::NONE)
-}
-
-/// Returns an empty level 1 engine of revision 1 with this hotspot threshold and these strategies.
-fn faulty(threshold: u64, strategies: Strategies) -> Engine {
-    let settings = Settings {
-        strategies,
-        ..Settings::strict(Level::One)
-    };
-    Engine::new(settings, splitting_at(threshold)).with_fixes(Fixes::NONE)
+    Engine::new(Settings::strict(Level::One), splitting_at(threshold))
 }
 
 /// Parses routes, keeping their order.

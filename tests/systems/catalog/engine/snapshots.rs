@@ -1,9 +1,8 @@
 //! Tests the checks of applying a snapshot, and their order.
 
 use concord_systems::catalog::Level;
-use concord_systems::catalog::strategy::{Overlapping, Recheck, Stale, Strategies};
 
-use super::{code, counting, empty, faulty, register, stats, table};
+use super::{code, counting, empty, register, stats, table};
 
 #[test]
 fn a_snapshot_replaces_the_table_and_its_loads() {
@@ -140,38 +139,4 @@ fn install_rechecks_the_version() {
     assert_eq!(engine.install(again), Ok(()));
     assert_eq!(stats(&engine), "1:[a,∞)→3");
     assert_eq!(engine.version(), 3);
-}
-
-#[test]
-fn skipped_recheck_installs_an_older_table() {
-    let strategies = Strategies {
-        recheck: Recheck::Skipped,
-        ..Strategies::CORRECT
-    };
-    let mut engine = faulty(0, strategies);
-    let older = engine.prepare_snapshot(1, &table("1:[a,∞)→1")).unwrap();
-    engine.apply_snapshot(2, &[]).unwrap();
-    engine.install(older.expect("it is newer")).unwrap();
-    assert_eq!(engine.version(), 1);
-}
-
-#[test]
-fn mutants_install_stale_and_overlapping_snapshots() {
-    let stale = Strategies {
-        stale: Stale::Installed,
-        ..Strategies::CORRECT
-    };
-    let mut engine = faulty(0, stale);
-    engine.apply_snapshot(2, &table("1:[a,∞)→2")).unwrap();
-    engine.apply_snapshot(1, &table("1:[a,∞)→1")).unwrap();
-    assert_eq!(engine.version(), 1);
-
-    let overlapping = Strategies {
-        overlapping: Overlapping::Installed,
-        ..Strategies::CORRECT
-    };
-    let mut engine = faulty(0, overlapping);
-    let routes = "1:[a,c)→1 2:[b,∞)→2";
-    engine.apply_snapshot(1, &table(routes)).unwrap();
-    assert_eq!(stats(&engine), routes);
 }

@@ -4,16 +4,16 @@ use std::io::Cursor;
 
 use bytes::Bytes;
 use common::decoders::{Outcome, Target};
+use concord_systems::catalog::Level;
 use concord_systems::catalog::codec::{
     decode_delta, decode_delta_floor, decode_next_route_id, decode_route, decode_version,
     encode_delta, encode_number, encode_route,
 };
-use concord_systems::catalog::replay::{replay, replay_with_defects};
-use concord_systems::catalog::strategy::{Level, Strategies, Truncation};
+use concord_systems::catalog::replay::replay;
 use concord_systems::catalog::{Error, Route, keys};
 use concord_systems::replay::Outcome as Verdict;
 
-use super::super::codec::{cutting, peer, settings};
+use super::super::codec::{peer, settings};
 
 /// The mutation alphabet of records: codec bytes, flags, codes and small numbers.
 const RECORD: &[u8] = b"\0\0\0\0\0\0\x01\x01\x01\x02\x02\x03\x04a\xff";
@@ -108,7 +108,6 @@ fn route(raw: &[u8], level: Level) -> Outcome {
     let codes = decoded.clone().map_err(|error| error.code());
     assert_eq!(codes, peer::route(raw, level), "{raw:02x?}");
     let route = decoded.map_err(|error| refused(raw, &error))?;
-    assert_eq!(decode_route(raw, &cutting(level)).as_ref(), Ok(&route));
     within(raw, [&route]);
     let again = encode_route(&route, &settings(level)).expect("what was decoded is valid");
     if level == Level::One || raw[0] == 2 {
@@ -174,24 +173,16 @@ fn delta_key(raw: &[u8]) -> Outcome {
     Ok(())
 }
 
-/// Checks that whether a trace is unusable depends only on its form, not on the implementation (spec 15.1).
+/// Checks that the verdict of a trace names one of its lines (spec 15.1).
 fn replayed(raw: &[u8]) -> Outcome {
     // A lone CR ends a line too. The CR of a CRLF only adds a blank line here.
     let split = || raw.split(|byte| matches!(byte, b'\n' | b'\r'));
     let lines = split().count() as u64;
     let blank = split().filter(|line| line.trim_ascii().is_empty()).count() as u64;
     let replayed = replay(Cursor::new(raw)).expect("bytes can be read");
-    let cutting = Strategies {
-        truncation: Truncation::EndOfInput,
-        ..Strategies::CORRECT
-    };
-    let other = replay_with_defects(Cursor::new(raw), cutting).expect("bytes can be read");
-    // The steps before a torn last line are replayed, so the verdict depends on the implementation.
-    if replayed.is_incomplete() || other.is_incomplete() {
+    if replayed.is_incomplete() {
         return Err("unusable");
     }
-    let is_unusable = |verdict: &Verdict| matches!(verdict, Verdict::Unusable { .. });
-    assert_eq!(is_unusable(&replayed.outcome), is_unusable(&other.outcome));
     match replayed.outcome {
         Verdict::Conforms => {
             assert!(replayed.steps < lines);
@@ -204,7 +195,6 @@ fn replayed(raw: &[u8]) -> Outcome {
             Err("diverges")
         }
         Verdict::Unusable { line, .. } => {
-            assert_eq!(other.outcome, replayed.outcome);
             assert!((1..=lines).contains(&line), "line {line} of {lines}");
             Err("unusable")
         }

@@ -1,8 +1,7 @@
 //! Generates requests, and compares the answers of a store with a plain list of its writes.
 
-// Shared with the models, and included by path so that these tests do not build `concord-models`.
-#[path = "../../../../models/definitions/catalog/store/oracle.rs"]
-#[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
+// The tests of the adapter include this file too.
+#[path = "oracle.rs"]
 mod oracle;
 
 use std::fmt::Debug;

@@ -1,12 +1,10 @@
 //! Tests the store contract (spec 5) on the in-memory store. `tests/adapters` tests it on the database.
 
 mod calls;
-mod commits;
 #[macro_use]
 mod facts;
 mod sequences;
 mod subject;
-mod variants;
 
 use concord_systems::catalog::store::{KeyRange, Memory};
 

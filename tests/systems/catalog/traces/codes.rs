@@ -7,7 +7,7 @@ use concord_systems::catalog::Error;
 use super::scenario::{ONE, TWO};
 
 /// Returns all error codes that traces can contain.
-pub(super) fn all() -> impl Iterator<Item = &'static str> {
+fn all() -> impl Iterator<Item = &'static str> {
     CODES.split_whitespace()
 }
 

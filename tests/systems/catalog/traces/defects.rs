@@ -1,54 +1,9 @@
 //! Tests the correct behavior for each upstream defect (spec 14.1), and where a trace of upstream diverges from it.
 
-use concord_systems::catalog::strategy::{
-    Batch, CleanUp, EqualStarts, Halves, LateBootstrap, Neighbours, Retired, ScanEnd,
-    StaleAfterSplit, Strategies, Truncation,
-};
+use concord_systems::catalog::keys;
 
 use super::hex;
-use super::oracle::{Route, delta_key, encode_route};
-use super::scenario::{Config, ONE, TWO};
-
-const D1: Strategies = Strategies {
-    truncation: Truncation::EndOfInput,
-    ..Strategies::CORRECT
-};
-const D3: Strategies = Strategies {
-    late_bootstrap: LateBootstrap::Fails,
-    ..Strategies::CORRECT
-};
-const D4: Strategies = Strategies {
-    neighbours: Neighbours::Unchecked,
-    ..Strategies::CORRECT
-};
-const D5: Strategies = Strategies {
-    retired: Retired::Accepted,
-    ..Strategies::CORRECT
-};
-const D6: Strategies = Strategies {
-    batch: Batch::Half,
-    ..Strategies::CORRECT
-};
-const D7: Strategies = Strategies {
-    scan_end: ScanEnd::Included,
-    ..Strategies::CORRECT
-};
-const D8: Strategies = Strategies {
-    halves: Halves::Active,
-    ..Strategies::CORRECT
-};
-const D9: Strategies = Strategies {
-    stale_after_split: StaleAfterSplit::Reported,
-    ..Strategies::CORRECT
-};
-const D10: Strategies = Strategies {
-    equal_starts: EqualStarts::Reversed,
-    ..Strategies::CORRECT
-};
-const D11: Strategies = Strategies {
-    clean_up: CleanUp::Unbounded,
-    ..Strategies::CORRECT
-};
+use super::scenario::{Config, ONE, TWO, record, route};
 
 /// Steps that start two nodes and save version 1.
 const SAVED: &str = "
@@ -77,20 +32,10 @@ fn steps(config: Config, parts: &[&str]) -> String {
 #[test]
 fn a_truncated_record_is_invalid() {
     for config in [ONE, TWO] {
-        config.variant_conforms(
-            D1,
+        config.original_diverges(
             r#"decode_route raw="01" ! catalog_invalid_route_record ?? ! unexpected_eof"#,
         );
-        let route = Route {
-            id: 7,
-            start: b"ab".to_vec(),
-            end: Some(b"c".to_vec()),
-            group: 3,
-            state: 1,
-            parent: 2,
-            hlc: 9,
-        };
-        let raw = encode_route(&route, config.level).expect("a valid route");
+        let raw = record(&route("7:ab..c=3@1^2#9"), config.level);
         // Upstream reports truncation inside the start and end keys correctly.
         let cuts = (1..raw.len()).filter(|length| ![34, 35, 45].contains(length));
         for length in cuts {
@@ -98,7 +43,7 @@ fn a_truncated_record_is_invalid() {
             let lines = format!(
                 "decode_route raw=\"{raw}\" ! catalog_invalid_route_record ?? ! unexpected_eof"
             );
-            config.variant_conforms(D1, &lines);
+            config.original_diverges(&lines);
         }
     }
 }
@@ -138,7 +83,7 @@ fn a_late_bootstrap_adopts() {
             b bootstrap_apply plan=p -> {"routes":[<1:..*=1>],"version":1} ?? ! catalog_version_mismatch
             b engine_version -> 1 ?? -> 0
         "#;
-        config.variant_conforms(D3, &steps(config, &[lines]));
+        config.original_diverges(&steps(config, &[lines]));
     }
 }
 
@@ -152,7 +97,7 @@ fn overlapping_tables_are_not_saved() {
             a snapshot -> {"read_ts":0,"routes":[],"version":0} ?? -> {"read_ts":1,"routes":[<1:..n=1>,<2:m..*=2>],"version":1}
             last_commit_ts -> 0 ?? -> 1
         "#;
-        config.variant_conforms(D4, &steps(config, &[lines]));
+        config.original_diverges(&steps(config, &[lines]));
     }
 }
 
@@ -184,7 +129,7 @@ fn overlapping_engine_does_not_seed_the_catalog() {
             b snapshot -> {"read_ts":0,"routes":[],"version":0} ?? -> {"read_ts":1,"routes":[<1:a..z=1>,<2:m..*=2>],"version":1}
             b bootstrap -> {"routes":[<1:..*=1>],"version":1} ?? ! engine_snapshot_route_overlap
         "#;
-        config.variant_conforms(D4, &steps(config, &[OVERLAPPING_ENGINE, lines]));
+        config.original_diverges(&steps(config, &[OVERLAPPING_ENGINE, lines]));
     }
     let lines = r#"
         a bootstrap ! engine_snapshot_route_overlap
@@ -210,7 +155,7 @@ fn retired_ids_are_refused() {
             a save expected_version=2 routes=[<1:..m=1>,<2:m..*=7>] ! catalog_route_id_retired ?? -> {"commit_ts":3,"routes":[<1:..m=1>,<2:m..*=7>],"version":3}
             a save expected_version=2 routes=[<1:..m=1>,<3:m..*=7>] -> {"commit_ts":3,"routes":[<1:..m=1>,<3:m..*=7>],"version":3} ?? ! catalog_version_mismatch
         "#;
-        config.variant_conforms(D5, &steps(config, &[RETIRED, lines]));
+        config.original_diverges(&steps(config, &[RETIRED, lines]));
         let lines = r#"
             a save expected_version=2 routes=[<1:..m=1>,<2:m..*=7>] -> {"commit_ts":3,"routes":[<1:..m=1>,<2:m..*=7>],"version":3}
             a next_route_id -> 3
@@ -229,15 +174,13 @@ fn a_skipped_id_is_retired() {
         a save expected_version=1 routes=[<5:..m=1>,<3:m..*=1>] ! catalog_route_id_retired ?? -> {"commit_ts":2,"routes":[<5:..m=1>,<3:m..*=1>],"version":2}
         a save expected_version=1 routes=[<6:m..*=1>,<5:..m=1>] -> {"commit_ts":2,"routes":[<5:..m=1>,<6:m..*=1>],"version":2} ?? ! catalog_version_mismatch
     "#;
-    ONE.variant_conforms(D5, lines);
+    ONE.original_diverges(lines);
 }
 
 /// Covers defect D6 of the specification.
 #[test]
 fn batch_is_atomic() {
-    ONE.variant_conforms(
-        D6,
-        r#"
+    ONE.original_diverges(r#"
         apply_mutations mutations=[{"op":"put","key":'a'},{"op":"merge","key":'b'},{"op":"put","key":'c'}] start_ts=0 commit_ts=5 ! unknown_op
         get_at key='a' ts=5 ! key_not_found ?? -> ""
         last_commit_ts -> 0 ?? -> 5
@@ -250,9 +193,7 @@ fn batch_is_atomic() {
 /// Covers defect D7 of the specification.
 #[test]
 fn the_end_of_a_scan_is_excluded() {
-    ONE.variant_conforms(
-        D7,
-        r#"
+    ONE.original_diverges(r#"
         put_at key='a' value="01" commit_ts=1 expire_at=0 -> null
         put_at key='c' value="03" commit_ts=2 expire_at=0 -> null
         reverse_scan_at start='a' end='c' limit=9 ts=2 -> [{"key":'a',"value":"01"}]
@@ -264,8 +205,7 @@ fn the_end_of_a_scan_is_excluded() {
 /// Covers defect D8 of the specification.
 #[test]
 fn a_hotspot_split_keeps_the_state() {
-    ONE.variant_conforms(
-        D8,
+    ONE.original_diverges(
         r#"
         a start default_route=false threshold=2 -> null
         a apply_snapshot version=1 routes=[<1:a..c=4@1>] -> null
@@ -289,7 +229,7 @@ fn split_succeeds_when_the_engine_is_ahead() {
             a get_route key='x' -> (8:..*=8)
         "#;
         let lines = lines.replace("HLC", hlc);
-        config.variant_conforms(D9, &steps(config, &[SAVED, &lines]));
+        config.original_diverges(&steps(config, &[SAVED, &lines]));
     }
 }
 
@@ -304,7 +244,7 @@ fn newest_route_wins_on_equal_starts() {
         }
         lines += "a get_route key='a' -> (0:a..o=14) ?? -> (0:a..b=1)\n";
         lines += "a get_route key='n' -> (0:a..o=14) ?? -> null\n";
-        config.variant_conforms(D10, &steps(config, &[&lines]));
+        config.original_diverges(&steps(config, &[&lines]));
     }
 }
 
@@ -315,7 +255,7 @@ fn a_save_deletes_1024_deltas_at_most() {
         let delta = r#"{"key":~d3001,"op":"put","value":"010000000000000bb80000000000000bb90000000000000000"}"#;
         let mut list = format!(r#"[{delta},{{"key":~f,"op":"put","value":~=1978}}"#);
         for version in 1..=last {
-            let key = hex(delta_key(version));
+            let key = hex(keys::delta(version));
             list += &format!(r#",{{"key":"{key}","op":"delete"}}"#);
         }
         list + "]"
@@ -331,7 +271,7 @@ fn a_save_deletes_1024_deltas_at_most() {
         b delta_floor -> 1978
         "
     );
-    TWO.variant_conforms(D11, &steps(TWO, &[SAVED, &lines]));
+    TWO.original_diverges(&steps(TWO, &[SAVED, &lines]));
 }
 
 /// Covers defect D11 of the specification.

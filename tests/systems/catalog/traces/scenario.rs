@@ -9,17 +9,13 @@
 //! - `~v`, `~n`, `~f`: the keys of version, next id and delta floor. `~r1`, `~d1`: the keys of a route and a delta.
 //! - ` ?? `: precedes the result that upstream recorded instead.
 
-use std::io::Cursor;
-
-use concord_systems::catalog::replay::replay_with_defects;
-use concord_systems::catalog::strategy::Strategies;
+use bytes::Bytes;
+use concord_systems::catalog::codec::{encode_number, encode_route};
+use concord_systems::catalog::{Level, Route, Settings, keys};
 use serde_json::{Value, json};
 
-use super::oracle::{
-    FLOOR_KEY, NEXT_ID_KEY, Oracle, Route, VERSION_KEY, delta_key, encode_number, encode_route,
-    route_key, told_route,
-};
 use super::{hex, notation, run, verdict};
+use crate::unless_zero;
 
 /// A level and an admission mode.
 #[derive(Clone, Copy, Debug)]
@@ -50,7 +46,7 @@ impl Config {
         notation::trace("catalog", &config, &expanded(steps, self.level))
     }
 
-    /// Asserts that all steps conform to both the reference and the oracle.
+    /// Asserts that all steps conform.
     #[track_caller]
     pub(super) fn conforms(self, steps: &str) {
         let trace = self.trace(steps);
@@ -58,35 +54,6 @@ impl Config {
         let told = replayed.to_json("catalog", "x").to_string();
         let expected = format!("conforms {}", trace.lines().count() - 1);
         assert_eq!(notation::verdict(replayed), expected, "{told}");
-        self.oracle_agrees(&trace);
-    }
-
-    #[track_caller]
-    fn oracle_agrees(self, trace: &str) {
-        let mut oracle = Oracle::new(self.level, self.strict);
-        for line in trace.lines().skip(1) {
-            let step: Value = serde_json::from_str(line).expect("a trace is JSON");
-            let op = step["op"].as_str().expect("an operation");
-            let mut told = match oracle.perform(op, &step["args"]) {
-                Ok(value) => json!({ "returns": value }),
-                Err(code) => json!({ "fails": code }),
-            };
-            told["op"] = step["op"].clone();
-            told["args"] = step["args"].clone();
-            assert_eq!(told, step);
-        }
-    }
-
-    /// Like [`Config::original_diverges`], and also asserts that `variant` reproduces upstream's results.
-    #[track_caller]
-    pub(super) fn variant_conforms(self, variant: Strategies, steps: &str) {
-        self.original_diverges(steps);
-        let lines = steps.lines().map(|line| chosen(line.trim(), true));
-        let trace = self.trace(&lines.collect::<Vec<_>>().join("\n"));
-        let replayed = replay_with_defects(Cursor::new(&trace), variant);
-        let replayed = replayed.expect("reading from memory does not fail");
-        let told = replayed.to_json("catalog", "x").to_string();
-        assert_eq!(replayed.verdict(), "conforms", "{told}");
     }
 
     /// Asserts that the reference's results conform, and that upstream's diverge at the first line where they differ.
@@ -150,42 +117,57 @@ fn meaning(kind: &str, sign: &str, level: u8) -> Value {
     match kind {
         "'" => json!(hex(key(sign))),
         "<" => told_route(&route(sign), level),
-        "%" => json!(hex(
-            encode_route(&route(sign), level).expect("a valid route")
-        )),
+        "%" => json!(hex(record(&route(sign), level))),
         "(" => {
             let (sign, state) = sign.split_once('@').unwrap_or((sign, "0"));
             let (sign, load) = sign.split_once('+').unwrap_or((sign, "0"));
             let route = route(&format!("{sign}@{state}"));
             json!({
                 "end": route.end.map(hex), "group_id": route.group, "load": number(load),
-                "route_id": route.id, "start": hex(route.start), "state": route.state,
+                "route_id": route.id, "start": hex(route.start), "state": u8::from(route.state),
             })
         }
         _ => {
             let (kind, rest) = sign.split_at(1);
             json!(hex(match kind {
-                "v" => VERSION_KEY.to_vec(),
-                "n" => NEXT_ID_KEY.to_vec(),
-                "f" => FLOOR_KEY.to_vec(),
-                "r" => route_key(number(rest)),
-                "d" => delta_key(number(rest)),
+                "v" => keys::VERSION.into(),
+                "n" => keys::NEXT_ROUTE_ID.into(),
+                "f" => keys::DELTA_FLOOR.into(),
+                "r" => keys::route(number(rest)),
+                "d" => keys::delta(number(rest)),
                 _ => encode_number(number(rest)),
             }))
         }
     }
 }
 
+fn told_route(route: &Route, level: u8) -> Value {
+    let mut told = json!({
+        "end": route.end.as_ref().map(hex), "group_id": route.group,
+        "parent_route_id": route.parent.unwrap_or(0), "route_id": route.id,
+        "start": hex(&route.start), "state": u8::from(route.state),
+    });
+    if level == 2 {
+        told["split_at_hlc"] = json!(route.split_at.unwrap_or(0));
+    }
+    told
+}
+
+pub(super) fn record(route: &Route, level: u8) -> Bytes {
+    let level = if level == 1 { Level::One } else { Level::Two };
+    encode_route(route, &Settings::strict(level)).expect("a valid route")
+}
+
 fn number(text: &str) -> u64 {
     text.parse().expect("a number")
 }
 
-fn key(text: &str) -> Vec<u8> {
-    text.replace('0', "\0").into_bytes()
+fn key(text: &str) -> Bytes {
+    text.replace('0', "\0").into()
 }
 
 /// Parses a route of the form `1:a..c=5@1^2#3`: id, range, group, state, parent and split timestamp.
-fn route(sign: &str) -> Route {
+pub(super) fn route(sign: &str) -> Route {
     let (sign, hlc) = sign.split_once('#').unwrap_or((sign, "0"));
     let (sign, parent) = sign.split_once('^').unwrap_or((sign, "0"));
     let (sign, state) = sign.split_once('@').unwrap_or((sign, "0"));
@@ -197,8 +179,8 @@ fn route(sign: &str) -> Route {
         start: key(start),
         end: (end != "*").then(|| key(end)),
         group: number(group),
-        state: state.parse().expect("a byte"),
-        parent: number(parent),
-        hlc: number(hlc),
+        state: state.parse::<u8>().expect("a byte").into(),
+        parent: unless_zero(number(parent)),
+        split_at: unless_zero(number(hlc)),
     }
 }

@@ -7,12 +7,12 @@ use concord_systems::catalog::Route;
 use concord_systems::catalog::delta::{Change, Delta};
 use concord_systems::catalog::durable::{Changes, Snapshot, Split};
 
+use super::records::route_flaw;
 use super::store::{
     Content, DELTAS, FLOOR, NEXT_ID, PlainStore, ROUTES, Record, VERSION, numbered,
 };
 use super::{Code, Outcome, ensure, is_disjoint, validate};
 use crate::catalog::engine::oracle::contains;
-use crate::catalog::records::oracle::route_flaw;
 
 pub(crate) const MISMATCH: Code = "catalog_version_mismatch";
 pub(crate) const CONFLICT: Code = "distribution_catalog_conflict";
@@ -22,18 +22,21 @@ const INVALID_DELTA: Code = "catalog_invalid_delta_record";
 /// The number of deltas that the log retains, which is also the maximum that one commit deletes.
 pub(crate) const WINDOW: u64 = 1024;
 
+#[derive(Clone)]
 pub(crate) struct PlainCatalog {
     pub(crate) store: PlainStore,
     pub(crate) level: u8,
     pub(crate) is_strict: bool,
 }
 
+#[derive(Clone)]
 pub(crate) struct PlannedSave {
     /// The new version and table, with the timestamp of the save's reads.
     pub(crate) table: Snapshot,
     pub(crate) batch: Vec<Record>,
 }
 
+#[derive(Clone)]
 pub(crate) struct PlannedSplit {
     pub(crate) read_ts: u64,
     version: u64,

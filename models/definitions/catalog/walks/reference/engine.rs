@@ -6,19 +6,17 @@ use bytes::Bytes;
 use concord_systems::catalog::delta::{ChangeKind, Delta};
 use concord_systems::catalog::durable::Snapshot;
 use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Route, RouteState};
 
+use super::records::route_flaw;
 use super::{Code, Outcome, ensure, validate};
 use crate::catalog::engine::oracle::{contains, owner};
-use crate::catalog::records::oracle::route_flaw;
 
 pub(crate) const STALE: Code = "engine_snapshot_version_stale";
 pub(crate) const HISTORY: usize = 32;
 
 #[derive(Clone)]
 pub(crate) struct PlainEngine {
-    pub(crate) fixes: Fixes,
     pub(crate) level: u8,
     pub(crate) threshold: u64,
     pub(crate) version: u64,
@@ -28,16 +26,15 @@ pub(crate) struct PlainEngine {
 
 impl Default for PlainEngine {
     fn default() -> Self {
-        Self::new(1, false, 0, Fixes::ALL)
+        Self::new(1, false, 0)
     }
 }
 
 impl PlainEngine {
-    pub(crate) fn new(level: u8, default_route: bool, threshold: u64, fixes: Fixes) -> Self {
+    pub(crate) fn new(level: u8, default_route: bool, threshold: u64) -> Self {
         let mut engine = PlainEngine {
             level,
             threshold,
-            fixes,
             version: 0,
             routes: Vec::new(),
             history: VecDeque::new(),
@@ -50,16 +47,14 @@ impl PlainEngine {
     }
 
     pub(crate) fn register(&mut self, start: Bytes, end: Option<Bytes>, group: u64) {
-        if self.fixes.replaces_ranges {
-            if !contains(&start, end.as_deref(), &start) {
-                return;
-            }
-            for key in end.iter().chain([&start]) {
-                self.cut(key);
-            }
-            self.routes
-                .retain(|route| !contains(&start, end.as_deref(), &route.start));
+        if !contains(&start, end.as_deref(), &start) {
+            return;
         }
+        for key in end.iter().chain([&start]) {
+            self.cut(key);
+        }
+        self.routes
+            .retain(|route| !contains(&start, end.as_deref(), &route.start));
         self.routes.push(EngineRoute {
             id: 0,
             start,
@@ -124,7 +119,7 @@ impl PlainEngine {
         if self.version != seen && table.version <= self.version {
             return Ok(());
         }
-        let mut fresh = Self::new(self.level, false, self.threshold, self.fixes);
+        let mut fresh = Self::new(self.level, false, self.threshold);
         fresh.apply_snapshot(table.version, &table.routes)?;
         *self = fresh;
         Ok(())
@@ -147,9 +142,7 @@ impl PlainEngine {
             return ensure(delta.version == self.version, STALE);
         }
         ensure(delta.previous == self.version, "engine_delta_version_gap")?;
-        let recorded = self
-            .history_at(self.version)
-            .filter(|_| self.fixes.replaces_ranges);
+        let recorded = self.history_at(self.version);
         let base = recorded.unwrap_or(&self.routes);
         let mut routes = base.to_vec();
         routes.retain(|route| route.id != 0);
@@ -206,7 +199,7 @@ impl PlainEngine {
             return Ok(());
         };
         let recorded = [observed, self.version].map(|version| self.history_at(version));
-        let live = self.fixes.replaces_ranges.then_some(Some(&self.routes[..]));
+        let live = [Some(&self.routes[..])];
         for table in recorded.into_iter().chain(live) {
             let table = table.ok_or("composed1_version_gcd")?;
             for key in keys.iter().filter(|key| !key.is_empty()) {
@@ -242,21 +235,9 @@ impl PlainEngine {
             return;
         };
         let route = &mut self.routes[at];
-        route.load = 0;
-        // The walks' thresholds are too small for a route to wait at its start.
-        if self.fixes.splits_at_access {
-            return self.cut(&Bytes::copy_from_slice(key));
-        }
-        let middle = Bytes::from([&route.start[..], &[0]].concat());
-        if route.end.as_ref().is_some_and(|end| middle < end) {
-            let right = EngineRoute {
-                id: 0,
-                start: middle.clone(),
-                ..route.clone()
-            };
-            route.id = 0;
-            route.end = Some(middle);
-            self.routes.insert(at + 1, right);
+        if route.start != key || route.load >= self.threshold + self.threshold / 16 {
+            route.load = 0;
+            self.cut(&Bytes::copy_from_slice(key));
         }
     }
 }

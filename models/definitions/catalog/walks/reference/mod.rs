@@ -3,6 +3,7 @@
 
 pub(super) mod catalog;
 pub(super) mod engine;
+mod records;
 pub(super) mod store;
 pub(super) mod task;
 
@@ -10,7 +11,7 @@ use std::collections::BTreeSet;
 
 use concord_systems::catalog::Route;
 
-use crate::catalog::records::oracle::route_flaw;
+use records::route_flaw;
 
 /// An error code of the specification (15.8).
 pub(super) type Code = &'static str;

@@ -7,8 +7,8 @@ use concord_systems::catalog::Route;
 use concord_systems::catalog::delta::Delta;
 use concord_systems::catalog::store::{Mutation, Op};
 
+use super::records::{delta_record, number_record, route_record};
 use super::{Code, Outcome, ensure};
-use crate::catalog::records::oracle::{delta_record, number_record, route_record};
 
 pub(crate) const VERSION: &[u8] = b"!dist|meta|version";
 pub(crate) const NEXT_ID: &[u8] = b"!dist|meta|next_route_id";

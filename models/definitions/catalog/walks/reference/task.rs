@@ -14,6 +14,7 @@ use super::store::{DELTAS, numbered};
 const DEFAULT_BATCH: i64 = 128;
 
 /// The next step of an operation.
+#[derive(Clone)]
 pub(crate) enum Stage {
     Begin(Call),
     ReadVersion(Purpose),
@@ -37,6 +38,7 @@ pub(crate) enum Stage {
 }
 
 /// The operation for which a snapshot is read.
+#[derive(Clone)]
 pub(crate) enum Purpose {
     Snapshot,
     Sync,
@@ -74,7 +76,7 @@ impl Stage {
                     _ => Stage::Install(purpose, table),
                 }
             }
-            Stage::PlanSeed(table) if engine.fixes.skips_empty_seed && engine.routes.is_empty() => {
+            Stage::PlanSeed(table) if engine.routes.is_empty() => {
                 Stage::Done(Returned::Bootstrapped(table))
             }
             Stage::PlanSeed(_) => match catalog.plan_save(0, seed(engine)) {
@@ -151,12 +153,16 @@ impl Stage {
         })
     }
 
-    /// Returns whether the step can give the engine another table of the catalog.
-    pub(crate) fn installs(&self) -> bool {
-        matches!(
-            self,
-            Stage::Install(..) | Stage::ApplyDeltas(_) | Stage::Reload { .. }
-        )
+    /// Takes all remaining steps, and returns the stage `Done`.
+    pub(crate) fn finish(
+        mut self,
+        catalog: &mut PlainCatalog,
+        engine: &mut PlainEngine,
+    ) -> Outcome<Stage> {
+        while !matches!(self, Stage::Done(_)) {
+            self = self.advance(catalog, engine)?;
+        }
+        Ok(self)
     }
 
     pub(crate) fn text(&self) -> String {
@@ -216,9 +222,6 @@ fn begin(call: Call, catalog: &PlainCatalog, engine: &mut PlainEngine) -> Outcom
 
 /// Returns whether an engine must reload the catalog.
 fn differs(catalog: &PlainCatalog, engine: &PlainEngine) -> Outcome<bool> {
-    if !engine.fixes.reloads {
-        return Ok(false);
-    }
     let now = catalog.store.last_ts;
     Ok(match (engine.version, catalog.version(now)?) {
         (0, 0) => false,
