@@ -3,10 +3,7 @@
 mod chunks;
 mod forms;
 mod nodes;
-mod oracle;
 mod puller;
-mod random;
-mod recorder;
 mod serving;
 mod turns;
 mod values;
