@@ -52,10 +52,16 @@ pub fn causal() -> Invariants<Causal> {
 
 /// Returns the models of pullsync nodes, without any property.
 ///
-/// In the search, `b` pulls from `a`, which uploads two chunks and deletes one, with one crash that may lose the disk.
+/// In the search, `a` makes three uploads or deletions while `b` pulls from it, with one crash that may lose the disk.
 #[inline]
 pub fn pullsync() -> Invariants<Pullsync> {
-    Invariants::new(|added| named(pullsync::chain::observed(), pullsync::world::model(), added))
+    Invariants::new(|added| {
+        named(
+            pullsync::world::presets::observed(),
+            pullsync::world::model(),
+            added,
+        )
+    })
 }
 
 /// Returns the models of catalog nodes, without any property.

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use concord::models::cluster::{Protocol, State};
-use concord::models::{pullsync, stats};
+use concord::models::stats;
 use concord::systems;
 
 /// The crates in `src/systems`.
@@ -52,9 +52,7 @@ fn machine_of<P: Protocol>(state: &State<P>) -> Option<&P::Machine> {
 fn the_state_of_each_model_holds_the_core() {
     type Stats = systems::stats::replay::State<systems::stats::space::Small>;
     let statistics: fn(&State<stats::Stats>) -> Option<&Stats> = machine_of;
-    let members: fn(&State<pullsync::chain::Chain>) -> Option<&pullsync::chain::Member> =
-        machine_of;
-    let _ = (statistics, members);
+    let _ = statistics;
 }
 
 /// Oracles may import a system's data types, but none of its helpers, codecs, merges or orderings.

@@ -89,8 +89,6 @@ pub(crate) static SPACES: &[Space] = &[
     actors!(LOG, replicated_log(2, 3, 3)),
     built_in!("counter/replicated", Cluster),
     built_in!("causal/framed", Cluster),
-    built_in!("pullsync/cancels", Cluster),
-    built_in!("pullsync/neighbours", Cluster),
     built_in!("stats/documented", Cluster),
     Space::new(
         "counter/replicated, full budget",

@@ -10,9 +10,7 @@ use concord_pullsync::exchange::Exchange;
 use concord_pullsync::limits::{MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
 use concord_pullsync::server::{Ranged, Server};
 use concord_pullsync::wire::{self, Kind, Reader};
-use concord_pullsync::{
-    Address, Batches, Chunk, Disk, Message, Mode, Real, Storage as _, Strategies,
-};
+use concord_pullsync::{Address, Batches, Chunk, Disk, Message, Mode, Real, Storage as _};
 use concord_pullsync::{chunk, store};
 use criterion::{BenchmarkId, Throughput};
 use support::Goals;
@@ -22,7 +20,6 @@ use crate::{CONCORD, Criterion};
 
 const VALIDATION: &str = "limit: validation alone";
 
-const HOW: Strategies = Strategies::CORRECT;
 const SERVER: Address = Address([0; 32]);
 const PULLER: Address = Address([0xff; 32]);
 
@@ -76,11 +73,11 @@ impl Pair {
             })
         });
         let chunks: Vec<_> = chunks.take(MAX_PAGE).collect();
-        let mut served = Disk::new(SERVER, HOW);
+        let mut served = Disk::of(SERVER);
         served.put(Mode::Upload, &chunks).expect("a disk in memory");
         let pair = Self {
             served,
-            server: Server::new(MAX_PAGE, PENDING_CANCELS, HOW),
+            server: Server::new(MAX_PAGE, PENDING_CANCELS),
             batches: Batches(Arc::new(BTreeSet::from([batch]))),
             stream: 0,
             data: chunks
@@ -94,7 +91,7 @@ impl Pair {
 
     /// Pulls the page into an empty store.
     fn exchange(&mut self) -> Disk<Real> {
-        let mut pulled = Disk::new(PULLER, HOW);
+        let mut pulled = Disk::of(PULLER);
         let [mut up, mut down] = [Pipe::default(), Pipe::default()];
         let (mut exchange, opening) = Exchange::open(BIN, 1, MAX_PAGE as u64, 7).expect("a range");
         opening.into_iter().for_each(|message| up.send(message));
@@ -109,7 +106,7 @@ impl Pair {
             unreachable!("the kind is given");
         };
         let has = store::has_offered(&pulled, &hashes, &fingerprints);
-        let offered = exchange.offer(topmost, &hashes, has, &HOW);
+        let offered = exchange.offer(topmost, &hashes, has);
         let offered = offered.expect("the offer is legal");
         let bits = offered.want.expect("the offer is not empty").to_bytes();
         up.send(Message::Want { bit_vector: bits });
@@ -120,7 +117,7 @@ impl Pair {
                 unreachable!("the kind is given");
             };
             let delivered =
-                exchange.delivery(delivery, |address| pulled.has(address), &self.batches, &HOW);
+                exchange.delivery(delivery, |address| pulled.has(address), &self.batches);
             if let Some(complete) = delivered.expect("the delivery is legal").complete {
                 pulled
                     .put(Mode::Sync, &complete.kept)

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use concord_pullsync::limits::{BINS, MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
 use concord_pullsync::{
     Address, Batches, Chunk, Disk, Input, Mode, Neighbour, Node, Output, Real, Settings,
-    Storage as _, Strategies, chunk,
+    Storage as _, chunk,
 };
 use criterion::{BenchmarkId, Throughput};
 
@@ -44,7 +44,6 @@ fn sync(served: &Disk<Real>) -> usize {
             max_page: MAX_PAGE,
             pending_cancels: PENDING_CANCELS,
             verifier: Batches(Arc::new(BTreeSet::from([[1; 32]]))),
-            strategies: Strategies::CORRECT,
         })
     });
     let mut inputs = VecDeque::from([0, 1].map(|node| {

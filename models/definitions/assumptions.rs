@@ -1,6 +1,6 @@
 //! The assumptions about faults that the properties of several models share.
 
-use crate::checker::{Assumption, Checkable};
+use crate::checker::Assumption;
 use crate::cluster::{Cluster, Protocol, State};
 
 pub(crate) fn no_cut_link<P: Protocol>() -> Assumption<Cluster<P>> {
@@ -21,22 +21,6 @@ pub(crate) fn no_disk_loss<P: Protocol>() -> Assumption<Cluster<P>> {
         cluster.spent(state).data_losses == 0 && all_live(cluster, state)
     };
     Assumption::always("no disk is lost or restored", holds).broken_by(&["data_losses", "deaths"])
-}
-
-/// Returns the assumption that no backup is taken, so that none can be restored.
-pub(crate) fn no_backup<P: Protocol>() -> Assumption<Cluster<P>> {
-    Assumption::<Cluster<P>>::always_step("no backup is used", |cluster, _, action, _| {
-        cluster.kind_of(action) != "back_up"
-    })
-    .broken_by(&["backups"])
-}
-
-/// Returns the assumption that the layer below the model delivers each message at most once.
-pub(crate) fn no_duplicate<M: Checkable>(statement: &'static str) -> Assumption<M> {
-    Assumption::<M>::always_step(statement, |model, _, action, _| {
-        model.kind_of(action) != "duplicate"
-    })
-    .broken_by(&["duplicates"])
 }
 
 fn all_live<P: Protocol>(cluster: &Cluster<P>, state: &State<P>) -> bool {

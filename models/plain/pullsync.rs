@@ -16,7 +16,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use concord_base::machine::Machine;
-use concord_pullsync::{self as pullsync, Input, Neighbour, Output, Settings, Small, Strategies};
+use concord_pullsync::{self as pullsync, Input, Neighbour, Output, Settings, Small};
 use concord_pullsync::{Chunk, Disk, IntervalSet, Message, Mode, SmallData, Write};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
@@ -294,7 +294,6 @@ fn start(disk: Disk<Space>) -> pullsync::State<Space> {
         max_page: 1,
         pending_cancels: 1,
         verifier: (),
-        strategies: Strategies::CORRECT,
     };
     pullsync::State::new(Arc::new(settings), disk)
 }

@@ -34,6 +34,6 @@ pub fn simulate(
     Ok(match core {
         Core::Counter => engine::run::<counter::Counter>((), scenario, should_stop),
         Core::Causal => engine::run::<causal::Causal>((), scenario, should_stop),
-        Core::Pullsync(how) => engine::run::<pullsync::Pullsync>(how, scenario, should_stop),
+        Core::Pullsync => engine::run::<pullsync::Pullsync>((), scenario, should_stop),
     })
 }

@@ -10,7 +10,7 @@ use concord_systems::pullsync::limits::{BINS, HASH_SIZE, MAX_PAGE, PENDING_CANCE
 use concord_systems::pullsync::store::interval_key;
 use concord_systems::pullsync::{
     Address, Batches, Chunk, Disk, Input, Mode, Neighbour, Node, Output, Real, Settings,
-    Storage as _, Strategies, chunk, wire,
+    Storage as _, chunk, wire,
 };
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
@@ -65,7 +65,7 @@ pub(super) struct Pullsync {
 }
 
 impl Replica {
-    fn new(strategies: Strategies, rng: &mut ChaCha8Rng) -> Self {
+    fn new(rng: &mut ChaCha8Rng) -> Self {
         let mut overlay = Address(rng.random());
         overlay.0[0] >>= DEPTH;
         let settings = Settings {
@@ -74,11 +74,10 @@ impl Replica {
             max_page: MAX_PAGE,
             pending_cancels: PENDING_CANCELS,
             verifier: Batches(Arc::new([[STAMP_BYTE; HASH_SIZE]].into())),
-            strategies,
         };
         Self {
             node: Node::new(settings),
-            disk: Disk::new(overlay, strategies),
+            disk: Disk::of(overlay),
             connections: BTreeMap::new(),
             armed: BTreeMap::new(),
         }
@@ -241,14 +240,14 @@ impl Pullsync {
 }
 
 impl Driver for Pullsync {
-    type Strategies = Strategies;
+    type Strategies = ();
     type Packet = Packet;
     type Timer = Timer;
 
     const SURVIVES_DISK_LOSS: bool = true;
 
-    fn new(strategies: Strategies, count: usize, rng: &mut ChaCha8Rng) -> Self {
-        let replicas: Vec<_> = (0..count).map(|_| Replica::new(strategies, rng)).collect();
+    fn new((): (), count: usize, rng: &mut ChaCha8Rng) -> Self {
+        let replicas: Vec<_> = (0..count).map(|_| Replica::new(rng)).collect();
         let overlays = replicas.iter().map(|replica| *replica.disk.overlay());
         Self {
             by_overlay: overlays.zip(0..).collect(),
@@ -270,7 +269,7 @@ impl Driver for Pullsync {
         let replica = &mut self.replicas[at];
         let settings = Arc::clone(replica.node.settings());
         if loses_disk {
-            replica.disk = Disk::new(settings.overlay, settings.strategies);
+            replica.disk = Disk::of(settings.overlay);
         }
         replica.node = Node::new(settings);
         replica.armed.clear();

@@ -1,6 +1,5 @@
 //! The parameters of a simulation.
 
-use concord_systems::pullsync;
 use serde::Serialize;
 
 /// The duration of the workload, during which clients write, replicas crash and partitions occur.
@@ -13,23 +12,19 @@ pub const DEADLINE_MS: u64 = 600_000;
 pub enum Core {
     Counter,
     Causal,
-    Pullsync(pullsync::Strategies),
+    Pullsync,
 }
 
 impl Core {
     /// Every system that can be simulated, without seeded bugs.
-    pub const CORRECT: [Self; 3] = [
-        Self::Counter,
-        Self::Causal,
-        Self::Pullsync(pullsync::Strategies::CORRECT),
-    ];
+    pub const CORRECT: [Self; 3] = [Self::Counter, Self::Causal, Self::Pullsync];
 
     /// Returns the name of the core's system.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Counter => "counter",
             Self::Causal => "causal",
-            Self::Pullsync(_) => "pullsync",
+            Self::Pullsync => "pullsync",
         }
     }
 
@@ -38,7 +33,7 @@ impl Core {
         match self {
             Self::Counter => 100,
             Self::Causal => 3,
-            Self::Pullsync(_) => 20,
+            Self::Pullsync => 20,
         }
     }
 
@@ -47,7 +42,7 @@ impl Core {
         match self {
             Self::Counter => 100_000,
             Self::Causal => 10_000,
-            Self::Pullsync(_) => 20_000,
+            Self::Pullsync => 20_000,
         }
     }
 
@@ -55,7 +50,7 @@ impl Core {
     /// clock entry per replica.
     fn max_operations(self, replicas: u64) -> u64 {
         let most = match self {
-            Self::Counter | Self::Pullsync(_) => 10_000_000 / replicas,
+            Self::Counter | Self::Pullsync => 10_000_000 / replicas,
             Self::Causal => 500_000_000 / replicas.pow(2),
         };
         most.min(10_000)

@@ -4,8 +4,7 @@ mod limit;
 
 use concord_prove::{Proof, provable};
 
-const LARGE_SETS: &str =
-    "the model `pullsync/large_intervals` compares bitmaps and blocks with lists in lockstep";
+const LARGE_SETS: &str = "property tests compare bitmaps and blocks with lists";
 
 pub(crate) fn proofs() -> Vec<Proof> {
     vec![

@@ -162,7 +162,7 @@ fn exported_itf_of_each_system_conforms() {
         "catalog/engine@active_halves",
         "causal/writers@fifo_delivery",
         "counter/replicated@foreign_write",
-        "pullsync/wire@partial_body_decoded",
+        "pullsync/uploaders@partial_sealed",
         "stats/failures@nested_ids",
     ] {
         assert_itf_conforms(variant, |arguments| {

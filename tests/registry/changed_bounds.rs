@@ -178,9 +178,7 @@ fn cores_hold_under_other_faults_of_the_real_network() {
         ("counter/network", crash),
         ("causal/network", &[("crashes", 1), ("disconnects", 0)]),
         ("causal/network", &[("losses", 1)]),
-        ("pullsync/network", crash),
-        ("pullsync/network", &[("closes", 1), ("data_losses", 0)]),
-        ("pullsync/network", &[("data_losses", 2)]),
+        ("pullsync/uploaders", &[("losses", 2)]),
     ] {
         let outcome = check(&*model(name, bounds), None, &limits(2));
         assert!(outcome.run.complete, "{name} {bounds:?}");

@@ -41,9 +41,6 @@ fn distinct_calls(walks: &[Vec<Value>], kind: &str) -> usize {
 fn added_calls_are_distinct() {
     for (name, calls, kind, writes) in [
         ("causal/framed", 4, "submit", 4),
-        ("pullsync/forgeries", 4, "put", 4),
-        ("pullsync/stores", 6, "put", 6),
-        ("pullsync/restarts", 6, "delete", 3),
         ("stats/documented", 6, "like", 6),
     ] {
         let walks = walks(&*model(name, calls));
@@ -67,11 +64,6 @@ fn properties_hold_with_added_calls() {
     for (name, calls) in [
         ("causal/framed", 9),
         ("causal/writers", 12),
-        ("pullsync/forgeries", 11),
-        ("pullsync/restarts", 12),
-        ("pullsync/uploaders", 12),
-        ("pullsync/ruids", 9),
-        ("pullsync/removals", 18),
         ("stats/shipped", 9),
     ] {
         let walks = Walks::new(SEED, common::sized(1, 10, 1_000), common::full(60, 300));

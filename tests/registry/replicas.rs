@@ -63,7 +63,7 @@ fn added_nodes_take_part_and_converge() {
     for (name, calls, most, property) in [
         ("counter/transfer", ("writers", 1), 4, "convergence"),
         ("causal/logs", ("calls", 0), 4, "eventual_delivery"),
-        ("pullsync/stores", ("calls", 1), 4, "eventual_replication"),
+        ("pullsync/versions", ("calls", 1), 4, "eventual_replication"),
     ] {
         let mut fewer_states = 0;
         for replicas in 2..=most {

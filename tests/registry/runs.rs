@@ -16,10 +16,10 @@ const MAX_SMALL_STATES: u64 = 3_000;
 const MAX_UNFAIR_STATES: u64 = 2_500;
 /// The models that only the full suite searches. They have few states, but their steps are slow without optimization.
 const SLOW_MODELS: &[&str] = &[
-    "pullsync/bins",
-    "pullsync/forgeries",
-    "pullsync/large_intervals",
-    "pullsync/uploaders",
+    "pullsync/batches",
+    "pullsync/damage",
+    "pullsync/reconnects",
+    "pullsync/stores",
 ];
 
 pub(crate) struct Checked {

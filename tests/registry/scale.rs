@@ -1,7 +1,5 @@
 //! Simulations of many replicas.
 
-use concord::systems::pullsync;
-
 use concord::models::scale::{Core, Faults, Outcome, Scenario, Verdict, simulate};
 
 const ROUGH: Scenario = Scenario {
@@ -81,23 +79,6 @@ fn total_packet_loss_prevents_convergence() {
             Verdict::NotConverged { differing: 4 }
         );
     }
-}
-
-#[test]
-fn a_puller_that_seals_partial_pages_is_caught() {
-    let mut how = pullsync::Strategies::CORRECT;
-    how.partial = pullsync::strategy::Partial::Sealed;
-    // Uses two replicas, because with more, another neighbour supplies the lost page.
-    let pair = Scenario {
-        replicas: 2,
-        loss: 10.0,
-        ..CALM
-    };
-    assert!(converges(
-        Core::Pullsync(pullsync::Strategies::CORRECT),
-        pair
-    ));
-    assert!(!converges(Core::Pullsync(how), pair));
 }
 
 /// The size of a sub-counter: its key with the generation, its priority and its total.

@@ -19,12 +19,6 @@ const SMALLER_BOUNDS: &[(&str, &str, u64)] = &[
     ("counter/publication", "calls", 2),
     ("counter/repair", "damages", 1),
     ("counter/replicated", "calls", 2),
-    ("pullsync/cancels", "calls", 1),
-    ("pullsync/neighbours", "calls", 3),
-    ("pullsync/removals", "calls", 2),
-    ("pullsync/requests", "calls", 4),
-    ("pullsync/restarts", "calls", 1),
-    ("pullsync/stores", "calls", 1),
     ("stats/documented", "calls", 2),
     ("stats/shipped", "calls", 2),
 ];

@@ -63,6 +63,7 @@ impl Event {
             "crashes" | "restarts" | "deaths" => Event::Crash,
             "data_losses" => Event::DiskLoss,
             "backups" | "restores" | "rollbacks" => Event::Restore,
+            "store_errors" => Event::StoreError,
             _ => Event::NetworkFault,
         }
     }

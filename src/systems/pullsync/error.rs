@@ -101,9 +101,6 @@ pub enum ExchangeError {
     /// A delivered chunk's data does not match its address (spec 7, rule 7d).
     #[error("a chunk that is neither content-addressed nor single-owner")]
     InvalidChunk,
-    /// A stamp failed verification. Faulty variants only: correct code skips the chunk (D17).
-    #[error("a chunk whose stamp is not verifiable")]
-    InvalidStamp,
     /// The storage failed while looking up an offered chunk or storing the accepted chunks.
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -19,14 +19,13 @@ pub struct Candidate<A> {
 
 /// An eviction that waits for the answers of the node's peers.
 #[derive(Debug)]
-pub struct Confirmations<A> {
+pub struct Eviction<A> {
     /// The requested addresses that the node holds, in the order of the request.
     held: Vec<A>,
-    unconfirmed: BTreeSet<Candidate<A>>,
-    confirmed: BTreeSet<A>,
+    candidates: BTreeSet<Candidate<A>>,
 }
 
-impl<A: Copy + Ord> Confirmations<A> {
+impl<A: Copy + Ord> Eviction<A> {
     /// Begins the eviction of `addresses`. Absent chunks and uploads are no candidates.
     ///
     /// # Errors
@@ -36,7 +35,7 @@ impl<A: Copy + Ord> Confirmations<A> {
         addresses: &[A],
     ) -> Result<Self, StoreError> {
         let mut held = Vec::new();
-        let mut unconfirmed = BTreeSet::new();
+        let mut candidates = BTreeSet::new();
         for &address in addresses {
             let Some(version) = Version::read(storage, &address)? else {
                 continue;
@@ -44,57 +43,58 @@ impl<A: Copy + Ord> Confirmations<A> {
             held.push(address);
             if !storage.is_upload(&address)? {
                 let fingerprint = version.fingerprint();
-                unconfirmed.insert(Candidate {
+                candidates.insert(Candidate {
                     address,
                     fingerprint,
                 });
             }
         }
-        Ok(Self {
-            held,
-            unconfirmed,
-            confirmed: BTreeSet::new(),
-        })
+        Ok(Self { held, candidates })
     }
 
-    /// Returns the candidates that no peer has confirmed yet.
-    pub const fn unconfirmed(&self) -> &BTreeSet<Candidate<A>> {
-        &self.unconfirmed
+    /// Returns the candidates, about which the node must ask its peers.
+    pub fn candidates(&self) -> impl Iterator<Item = Candidate<A>> {
+        self.candidates.iter().copied()
     }
 
-    /// Records that a peer [keeps] a candidate.
-    pub fn confirm(&mut self, candidate: &Candidate<A>) {
-        if self.unconfirmed.remove(candidate) {
-            self.confirmed.insert(candidate.address);
+    /// Evicts the candidates that a peer [keeps], and returns the requested chunks that stay.
+    ///
+    /// `kept` yields the peers' confirmations as they arrive. It is read only until every candidate is confirmed, so a
+    /// slow peer need not be awaited. `delete` passes [`Input::Evict`](crate::process::Input::Evict) to the node, and
+    /// returns its answer: the chunks that have meanwhile become uploads.
+    ///
+    /// # Errors
+    /// If `delete` fails.
+    pub fn finish<E>(
+        mut self,
+        kept: impl IntoIterator<Item = Candidate<A>>,
+        delete: impl FnOnce(Vec<A>) -> Result<Vec<A>, E>,
+    ) -> Result<Vec<A>, E> {
+        let mut kept = kept.into_iter();
+        let mut confirmed = BTreeSet::new();
+        while !self.candidates.is_empty()
+            && let Some(candidate) = kept.next()
+        {
+            if self.candidates.remove(&candidate) {
+                confirmed.insert(candidate.address);
+            }
         }
-    }
-
-    /// Returns the addresses that the node may evict.
-    pub fn confirmed(&self) -> Vec<A> {
-        Vec::from_iter(self.confirmed.iter().copied())
-    }
-
-    /// Returns the requested chunks that stay. `uploaded` has the confirmed ones that have meanwhile become uploads.
-    pub fn skipped(mut self, uploaded: &[A]) -> Vec<A> {
-        for address in uploaded {
-            self.confirmed.remove(address);
+        // The peers that have yet to answer can stop.
+        drop(kept);
+        for uploaded in delete(Vec::from_iter(confirmed.iter().copied()))? {
+            confirmed.remove(&uploaded);
         }
-        (self.held).retain(|address| !self.confirmed.contains(address));
-        self.held
+        self.held.retain(|address| !confirmed.contains(address));
+        Ok(self.held)
     }
 }
 
-/// Returns whether a store holds this version of a peer's chunk as an upload.
-///
-/// # Errors
-/// If the storage fails.
-pub fn keeps<S: Space>(
-    storage: &impl Storage<S>,
-    candidate: &Candidate<S::Address>,
-) -> Result<bool, StoreError> {
-    if !storage.is_upload(&candidate.address)? {
-        return Ok(false);
+/// Returns whether a store holds this version of a peer's chunk as an upload. A chunk that it cannot read is no copy to
+/// rely on.
+pub fn keeps<S: Space>(storage: &impl Storage<S>, candidate: &Candidate<S::Address>) -> bool {
+    if storage.is_upload(&candidate.address) != Ok(true) {
+        return false;
     }
-    let version = Version::read(storage, &candidate.address)?;
-    Ok(version.is_some_and(|version| version.fingerprint() == candidate.fingerprint))
+    let version = Version::read(storage, &candidate.address);
+    matches!(version, Ok(Some(version)) if version.fingerprint() == candidate.fingerprint)
 }

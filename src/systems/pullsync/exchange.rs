@@ -1,7 +1,5 @@
 //! The puller's state machine for one exchange: range request, offer, want and deliveries (spec 7).
 
-pub(super) mod faulty;
-
 use std::mem;
 
 use concord_base::map::SortedSet;
@@ -12,7 +10,6 @@ use super::error::{ArgumentError, ExchangeError, StoreError};
 use super::limits::{BINS, MAX};
 use super::message::Message;
 use super::space::{Chunk, Delivery, Space};
-use super::strategy::{Content, Repeats, Strategies, Topmost, ZeroAddress};
 use super::version::Version;
 
 /// The puller's side of one exchange on an open stream. It is deterministic, and only reads the storage and the stamp
@@ -41,9 +38,6 @@ enum Phase<S: Space> {
 #[serde(bound = "")]
 struct Delivering<S: Space> {
     topmost: u64,
-    /// The number of deliveries left to read. Equals the length of `outstanding`, unless repeated hashes are wanted
-    /// twice (D13).
-    expected: usize,
     /// The distinct addresses not yet delivered, in offer order.
     outstanding: Vec<S::Address>,
     /// The accepted chunks in delivery order, each once for each of its stamps.
@@ -95,8 +89,6 @@ pub struct Broken<S: Space> {
     pub kept: Vec<Chunk<S>>,
     /// The addresses whose stamps failed verification, in delivery order.
     pub rejected: Vec<S::Address>,
-    /// The highest bin ID that the offer covers, if deliveries were expected. Faulty variants only (D43).
-    pub topmost: Option<u64>,
     /// The request ID to cancel at the server.
     pub ruid: u32,
 }
@@ -132,12 +124,11 @@ impl<S: Space> Exchange<S> {
         topmost: u64,
         hashes: &[S::Address],
         has: impl FnMut(&S::Address) -> Result<bool, StoreError>,
-        how: &Strategies,
     ) -> Result<Offered, ExchangeError> {
         let Phase::Offer = mem::replace(&mut self.phase, Phase::Ended) else {
             return Err(ExchangeError::OutOfTurn);
         };
-        self.check_topmost(topmost, how.topmost)?;
+        self.check_topmost(topmost)?;
         if hashes.is_empty() {
             return Ok(Offered {
                 want: None,
@@ -145,8 +136,10 @@ impl<S: Space> Exchange<S> {
                 topmost: Some(topmost),
             });
         }
-        check_zero::<S>(hashes, how.zero)?;
-        let wanted = wanted::<S>(hashes, has, how.repeats)?;
+        if let Some(index) = hashes.iter().position(S::is_zero) {
+            return Err(ExchangeError::ZeroAddress(index));
+        }
+        let wanted = wanted::<S>(hashes, has)?;
         let offered = Offered {
             want: Some(bits(hashes.len(), &wanted)),
             count: wanted.len(),
@@ -165,13 +158,12 @@ impl<S: Space> Exchange<S> {
         delivery: Delivery<S>,
         has: impl FnOnce(&S::Address) -> Result<bool, StoreError>,
         verifier: &S::Verifier,
-        how: &Strategies,
     ) -> Result<Delivered<S>, ExchangeError> {
         let Phase::Deliveries(mut delivering) = mem::replace(&mut self.phase, Phase::Ended) else {
             return Err(ExchangeError::OutOfTurn);
         };
-        let rejected = delivering.take(delivery, has, verifier, how)?;
-        let remaining = delivering.expected;
+        let rejected = delivering.take(delivery, has, verifier)?;
+        let remaining = delivering.outstanding.len();
         let complete = if remaining == 0 {
             Some(delivering.complete())
         } else {
@@ -192,13 +184,11 @@ impl<S: Space> Exchange<S> {
             Phase::Deliveries(delivering) => Broken {
                 kept: delivering.kept,
                 rejected: delivering.rejected,
-                topmost: Some(delivering.topmost),
                 ruid,
             },
             Phase::Offer | Phase::Ended => Broken {
                 kept: Vec::new(),
                 rejected: Vec::new(),
-                topmost: None,
                 ruid,
             },
         }
@@ -253,10 +243,9 @@ impl<S: Space> Exchange<S> {
         }
     }
 
-    fn check_topmost(&self, topmost: u64, how: Topmost) -> Result<(), ExchangeError> {
+    fn check_topmost(&self, topmost: u64) -> Result<(), ExchangeError> {
         let (from, to) = (self.from, self.to);
-        let is_right = (from..=to).contains(&topmost) && topmost != MAX;
-        if is_right || faulty::accepts(topmost, how) {
+        if (from..=to).contains(&topmost) && topmost != MAX {
             Ok(())
         } else {
             Err(ExchangeError::TopmostOutOfRange { topmost, from, to })
@@ -266,14 +255,9 @@ impl<S: Space> Exchange<S> {
 
 impl<S: Space> Delivering<S> {
     fn new(topmost: u64, hashes: &[S::Address], wanted: &[usize]) -> Self {
-        let mut seen = SortedSet::new();
-        let all = wanted.iter().map(|index| hashes[*index]);
         Self {
             topmost,
-            expected: wanted.len(),
-            outstanding: all
-                .filter(|hash| seen.insert(*hash, ()).is_none())
-                .collect(),
+            outstanding: wanted.iter().map(|index| hashes[*index]).collect(),
             kept: Vec::new(),
             rejected: Vec::new(),
         }
@@ -285,7 +269,6 @@ impl<S: Space> Delivering<S> {
         delivery: Delivery<S>,
         has: impl FnOnce(&S::Address) -> Result<bool, StoreError>,
         verifier: &S::Verifier,
-        how: &Strategies,
     ) -> Result<bool, ExchangeError> {
         let Delivery {
             address,
@@ -295,10 +278,8 @@ impl<S: Space> Delivering<S> {
         } = delivery;
         let address = address.ok_or(ExchangeError::UnsolicitedChunk)?;
         let at = self.outstanding.iter().position(|hash| *hash == address);
-        let at = at.or_else(|| faulty::any_other(&self.outstanding, how.solicited));
         self.outstanding
             .remove(at.ok_or(ExchangeError::UnsolicitedChunk)?);
-        self.expected -= 1;
         let chunk = Chunk {
             address,
             data,
@@ -307,11 +288,10 @@ impl<S: Space> Delivering<S> {
         let mut version = Version { chunk, stamps };
         // Nodes that hold an address must agree on its payload, whichever batches have paid for the newer one.
         if !version.show_accepted(verifier) && !has(&address)? {
-            faulty::refuse_stamp(self.expected, how.stamps)?;
             self.rejected.push(address);
             return Ok(true);
         }
-        if how.content == Content::Checked && !S::is_valid(&address, &version.chunk.data) {
+        if !S::is_valid(&address, &version.chunk.data) {
             return Err(ExchangeError::InvalidChunk);
         }
         self.kept.extend(version.into_chunks());
@@ -327,24 +307,16 @@ impl<S: Space> Delivering<S> {
     }
 }
 
-fn check_zero<S: Space>(hashes: &[S::Address], how: ZeroAddress) -> Result<(), ExchangeError> {
-    match hashes.iter().position(S::is_zero) {
-        Some(index) if how == ZeroAddress::Refused => Err(ExchangeError::ZeroAddress(index)),
-        _ => Ok(()),
-    }
-}
-
 /// Returns the indices of the wanted hashes in ascending order.
 fn wanted<S: Space>(
     hashes: &[S::Address],
     mut has: impl FnMut(&S::Address) -> Result<bool, StoreError>,
-    how: Repeats,
 ) -> Result<Vec<usize>, StoreError> {
     let mut seen = SortedSet::new();
     let mut wanted = Vec::new();
     for (index, hash) in hashes.iter().enumerate() {
         let again = seen.insert(*hash, ()).is_some();
-        if (again && how == Repeats::Once) || has(hash)? {
+        if again || has(hash)? {
             continue;
         }
         wanted.push(index);

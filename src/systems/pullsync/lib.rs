@@ -51,7 +51,6 @@ pub mod shell;
 pub mod space;
 mod state;
 pub mod store;
-pub mod strategy;
 mod version;
 pub mod wire;
 
@@ -69,4 +68,3 @@ pub use space::Real;
 pub use space::{Address, Batches, Chunk, Small, SmallData, Space};
 pub use state::State;
 pub use store::{Disk, Mode, Storage, Write};
-pub use strategy::Strategies;

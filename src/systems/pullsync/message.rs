@@ -250,7 +250,7 @@ pub struct Exchanged<S: Space> {
 /// Why an exchange ended without sealing its range, that is, without recording it as synced.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum Failure {
-    /// The bin or range was invalid, so no request was sent. Occurs only with a faulty interval set (D3, D5).
+    /// The bin or range was invalid, so no request was sent. Occurs only with invalid settings or stored sets.
     #[error(transparent)]
     Argument(ArgumentError),
     /// The stream ended early (spec 7, rule 8).

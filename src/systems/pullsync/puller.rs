@@ -1,7 +1,6 @@
 //! The puller, which tracks peers and their cursors, schedules workers and seals ranges (spec 9).
 
 mod bad_page;
-mod faulty;
 mod lost;
 
 use concord_base::map::{SortedMap, SortedSet};
@@ -9,12 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use super::epoch::Epoch;
 use super::error::{SealError, StoreError};
-use super::exchange;
-use super::interval::{self, IntervalSet};
+use super::interval::IntervalSet;
 use super::limits::{FIRST, MAX};
 use super::space::Space;
 use super::store::Storage;
-use super::strategy::{FailedWorker, Ranges, Strategies, WrongLength};
 
 /// The pulling side of a node: the tracked peers, their cursors, and the two workers of each active bin.
 ///
@@ -26,9 +23,6 @@ pub struct Puller<S: Space> {
     bins: u8,
     depth: u8,
     tracked: SortedMap<S::Peer, Tracked>,
-    /// The cursors of dropped peers. Faulty variants only (D37).
-    remembered: SortedMap<S::Peer, Vec<u64>>,
-    how: Strategies,
 }
 
 /// A peer from which ranges are pulled.
@@ -154,13 +148,11 @@ pub enum CursorsError {
 
 impl<S: Space> Puller<S> {
     /// Creates a puller with no peers and depth 0. `bins` must be from 1 to 32.
-    pub const fn new(bins: u8, how: Strategies) -> Self {
+    pub const fn new(bins: u8) -> Self {
         Self {
             bins,
             depth: 0,
             tracked: SortedMap::new(),
-            remembered: SortedMap::new(),
-            how,
         }
     }
 
@@ -181,7 +173,7 @@ impl<S: Space> Puller<S> {
         next.depth = depth;
         let drop = next.drop_all_but(&near);
         for peer in near.keys().filter(|peer| !self.tracked.contains(peer)) {
-            next.track(*peer);
+            next.tracked.insert(*peer, Tracked::default());
         }
         let mut changed = Changed {
             fetch: next.without_cursors().copied().collect(),
@@ -201,33 +193,20 @@ impl<S: Space> Puller<S> {
                 }
                 stays
             });
-            let starts = tracked.start(storage, *peer, wanted.clone(), &self.how)?;
+            let starts = tracked.start(storage, *peer, wanted.clone())?;
             changed.start.extend(starts);
         }
         *self = next;
         Ok(changed)
     }
 
-    /// Handles a peer's cursors, or `None` if the fetch failed (spec 9.2). The list is ignored, and its length
-    /// unchecked, if the peer is untracked or already has cursors.
+    /// Handles a peer's cursors, or `None` if the fetch failed (spec 9.2). Its latest `epochs` (oldest first, empty if it
+    /// reports none) reveal a lost store. The list is ignored, and its length unchecked, if the peer is untracked or
+    /// already has cursors.
     ///
     /// # Errors
     /// The list has the wrong length, or the storage failed; either way the peer has no cursors yet.
     pub fn cursors(
-        &mut self,
-        storage: &mut impl Storage<S>,
-        peer: S::Peer,
-        cursors: Option<&[u64]>,
-    ) -> Result<Arrived<S>, CursorsError> {
-        self.cursors_since(storage, peer, cursors, &[])
-    }
-
-    /// Handles a peer's cursors like [`Puller::cursors`], and uses its latest `epochs` (oldest first, empty if it
-    /// reports none) to detect a lost store.
-    ///
-    /// # Errors
-    /// As [`Puller::cursors`].
-    pub fn cursors_since(
         &mut self,
         storage: &mut impl Storage<S>,
         peer: S::Peer,
@@ -245,13 +224,18 @@ impl<S: Space> Puller<S> {
         if tracked.cursors.is_some() {
             return Ok(arrived);
         }
-        let cursors = checked(cursors, self.bins, self.how.wrong_length)?;
-        arrived.reset = lost::forget(storage, &peer, &cursors, epochs, &self.how)?;
+        if cursors.len() != usize::from(self.bins) {
+            return Err(CursorsError::LengthMismatch {
+                length: cursors.len(),
+                bins: self.bins,
+            });
+        }
+        arrived.reset = lost::forget(storage, &peer, cursors, epochs)?;
         let mut next = Tracked {
-            cursors: Some(cursors),
+            cursors: Some(cursors.to_vec()),
             bins: SortedMap::new(),
         };
-        arrived.start = next.start(storage, peer, wanted, &self.how)?;
+        arrived.start = next.start(storage, peer, wanted)?;
         *tracked = next;
         Ok(arrived)
     }
@@ -268,7 +252,7 @@ impl<S: Space> Puller<S> {
         for peer in self.tracked.keys() {
             if let Some(tracked) = next.tracked.get_mut(peer) {
                 tracked.bins = SortedMap::new();
-                starts.extend(tracked.start(storage, *peer, wanted.clone(), &self.how)?);
+                starts.extend(tracked.start(storage, *peer, wanted.clone())?);
             }
         }
         *self = next;
@@ -296,8 +280,8 @@ impl<S: Space> Puller<S> {
         }
     }
 
-    /// Returns a worker's next range after it sealed up to `topmost` (spec 9.4, step 3). Returns `None` if no ID is
-    /// missing or the peer has no cursors.
+    /// Returns a worker's next range after a seal (spec 9.4, step 3). Returns `None` if no ID is missing or the peer has
+    /// no cursors.
     ///
     /// # Errors
     /// The interval set could not be read.
@@ -307,17 +291,14 @@ impl<S: Space> Puller<S> {
         peer: S::Peer,
         bin: u8,
         worker: Worker,
-        topmost: u64,
     ) -> Result<Option<Range>, StoreError> {
         let tracked = self.tracked.get(&peer);
         let Some(cursor) = tracked.and_then(|tracked| tracked.cursor(bin)) else {
             return Ok(None);
         };
         match worker {
-            Worker::Hist => Ok(hist_range(&set_of(storage, &peer, bin)?, cursor, &self.how)),
-            // Continue after the last seal without reading the set (D42).
-            Worker::Live if self.how.ranges == Ranges::ByCursor => Ok(after(topmost)),
-            Worker::Live => live_next(storage, &peer, bin, cursor, &self.how),
+            Worker::Hist => Ok(hist_range(&set_of(storage, &peer, bin)?, cursor)),
+            Worker::Live => live_next(storage, &peer, bin, cursor),
         }
     }
 
@@ -356,10 +337,8 @@ impl<S: Space> Puller<S> {
 
     /// Returns whether repeating the last topology change would restart a failed worker.
     pub(super) fn has_restarts(&self) -> bool {
-        self.how.failed_worker == FailedWorker::StartedAgain
-            && self
-                .workers()
-                .any(|(.., state)| state == WorkerState::Failed)
+        self.workers()
+            .any(|(.., state)| state == WorkerState::Failed)
     }
 
     /// Returns the bins to sync at the current depth.
@@ -369,7 +348,6 @@ impl<S: Space> Puller<S> {
 
     /// Stops tracking all peers outside `near`, and returns them.
     fn drop_all_but(&mut self, near: &SortedSet<S::Peer>) -> Vec<S::Peer> {
-        faulty::remember_all_but(self, near);
         let mut dropped = Vec::new();
         self.tracked.retain(|peer, _| {
             let stays = near.contains(peer);
@@ -380,12 +358,6 @@ impl<S: Space> Puller<S> {
         });
         dropped
     }
-
-    fn track(&mut self, peer: S::Peer) {
-        let cursors = self.remembered.remove(&peer);
-        let bins = SortedMap::new();
-        self.tracked.insert(peer, Tracked { cursors, bins });
-    }
 }
 
 impl Tracked {
@@ -395,28 +367,21 @@ impl Tracked {
         storage: &impl Storage<S>,
         peer: S::Peer,
         wanted: std::ops::Range<u8>,
-        how: &Strategies,
     ) -> Result<Vec<Start<S>>, StoreError> {
         let mut starts = Vec::new();
         for bin in wanted {
             let Some(cursor) = self.cursor(bin) else {
                 continue;
             };
-            let former = self.bins.get(&bin).copied();
-            let is_retry = former.is_some();
-            if is_retry && how.failed_worker == FailedWorker::LeftAlone {
-                continue;
-            }
-            let mut workers = former.unwrap_or(Workers::FAILED);
+            let mut workers = self.bins.get(&bin).copied().unwrap_or(Workers::FAILED);
             for worker in [Worker::Hist, Worker::Live] {
                 if workers.state(worker) != WorkerState::Failed {
                     continue;
                 }
                 let set = set_of(storage, &peer, bin)?;
                 let range = match worker {
-                    Worker::Hist => hist_range(&set, cursor, how),
-                    Worker::Live => faulty::begin_again(is_retry, how.live_retry)
-                        .or_else(|| live_range(&set, cursor, how)),
+                    Worker::Hist => hist_range(&set, cursor),
+                    Worker::Live => live_range(&set, cursor),
                 };
                 *workers.state_mut(worker) = match range {
                     Some(_) => WorkerState::Running,
@@ -472,7 +437,6 @@ pub fn hist_next<S: Space>(
     peer: &S::Peer,
     bin: u8,
     cursor: u64,
-    how: &Strategies,
 ) -> Result<Option<Range>, StoreError> {
     let set = match storage.intervals(peer, bin)? {
         Some(set) => set,
@@ -482,7 +446,7 @@ pub fn hist_next<S: Space>(
             set
         }
     };
-    Ok(hist_range(&set, cursor, how))
+    Ok(hist_range(&set, cursor))
 }
 
 /// Returns a live worker's next range, or `None` if no ID above `cursor` is missing. Does not write to the storage.
@@ -494,9 +458,8 @@ pub fn live_next<S: Space>(
     peer: &S::Peer,
     bin: u8,
     cursor: u64,
-    how: &Strategies,
 ) -> Result<Option<Range>, StoreError> {
-    Ok(live_range(&set_of(storage, peer, bin)?, cursor, how))
+    Ok(live_range(&set_of(storage, peer, bin)?, cursor))
 }
 
 /// Adds `from..=topmost` to the interval set of a peer's bin, and returns the new set (spec 9.4). The update is atomic,
@@ -510,34 +473,17 @@ pub fn seal<S: Space>(
     bin: u8,
     from: u64,
     topmost: u64,
-    how: &Strategies,
 ) -> Result<IntervalSet, SealError> {
-    let set = set_of(storage, peer, bin)?;
-    seal_in(storage, set, peer, bin, from, topmost, how)
-}
-
-/// Adds `from..=topmost` to a `set` that was already read, then stores and returns it, as [`seal`] does.
-pub(super) fn seal_in<S: Space>(
-    storage: &mut impl Storage<S>,
-    mut set: IntervalSet,
-    peer: &S::Peer,
-    bin: u8,
-    from: u64,
-    topmost: u64,
-    how: &Strategies,
-) -> Result<IntervalSet, SealError> {
-    let out_of_range = SealError::TopmostOutOfRange { topmost, from };
-    let is_right = from <= topmost && topmost != MAX;
-    if !is_right && !exchange::faulty::accepts(topmost, how.topmost) {
-        return Err(out_of_range);
+    let mut set = set_of(storage, peer, bin)?;
+    if topmost == MAX || set.add(from, topmost).is_err() {
+        return Err(SealError::TopmostOutOfRange { topmost, from });
     }
-    interval::faulty::add(&mut set, from, topmost, how.intervals).map_err(|_| out_of_range)?;
     storage.set_intervals(peer, bin, &set)?;
     Ok(set)
 }
 
 /// Returns the interval set of a peer's bin, or an empty set if there is none.
-pub(super) fn set_of<S: Space>(
+fn set_of<S: Space>(
     storage: &impl Storage<S>,
     peer: &S::Peer,
     bin: u8,
@@ -547,42 +493,19 @@ pub(super) fn set_of<S: Space>(
 }
 
 /// Returns the historical worker's next range: the first run of IDs up to `cursor` that is missing from `set`.
-fn hist_range(set: &IntervalSet, cursor: u64, how: &Strategies) -> Option<Range> {
+fn hist_range(set: &IntervalSet, cursor: u64) -> Option<Range> {
     // A ceiling of 0 would mean no ceiling.
     if cursor == 0 {
         return None;
     }
-    // Without a seeded bug, this is `IntervalSet::next`.
-    let gap = interval::faulty::next(set, Some(cursor), how.intervals);
+    let gap = set.next(Some(cursor));
     let from = gap.start.filter(|_| !gap.empty)?;
-    let end = gap.end.filter(|_| how.ranges == Ranges::Missing);
-    let to = end.unwrap_or(cursor);
+    let to = gap.end.unwrap_or(cursor);
     Some(Range { from, to })
 }
 
 /// Returns the live range from the first missing ID above the cursor.
-fn live_range(set: &IntervalSet, cursor: u64, how: &Strategies) -> Option<Range> {
-    let above = after(cursor)?;
-    if how.ranges == Ranges::ByCursor {
-        return Some(above);
-    }
-    let (from, _) = set.gap_from(above.from)?;
-    Some(Range { from, ..above })
-}
-
-/// Returns the range of all IDs above `number`.
-const fn after(number: u64) -> Option<Range> {
-    match number.checked_add(1) {
-        Some(from) => Some(Range { from, to: MAX }),
-        None => None,
-    }
-}
-
-/// Checks that there is one cursor per bin.
-fn checked(cursors: &[u64], bins: u8, how: WrongLength) -> Result<Vec<u64>, CursorsError> {
-    let length = cursors.len();
-    if length != usize::from(bins) && how == WrongLength::Discarded {
-        return Err(CursorsError::LengthMismatch { length, bins });
-    }
-    Ok(cursors.to_vec())
+fn live_range(set: &IntervalSet, cursor: u64) -> Option<Range> {
+    let (from, _) = set.gap_from(cursor.checked_add(1)?)?;
+    Some(Range { from, to: MAX })
 }

@@ -1,20 +1,16 @@
 //! The server, which serves ranges: handlers, their registry and cancels (spec 8).
 
-mod faulty;
 mod pending;
-mod registry;
 
 use bytes::Bytes;
 use concord_base::map::SortedMap;
 use pending::Pending;
-use registry::Registry;
 use serde::Serialize;
 
 use super::bits::BitVector;
 use super::error::{HandlerError, PageError};
 use super::space::{Chunk, Space};
 use super::store::{Page, Storage, Timer, collect};
-use super::strategy::{EarlyCancel, EarlyWant, Gone, Strategies};
 
 /// A node's request handlers, each identified by its stream.
 ///
@@ -26,11 +22,10 @@ pub struct Server<S: Space> {
     /// All handlers by stream, including ended ones that were not yet removed.
     handlers: SortedMap<S::Stream, Handler<S>>,
     /// The index of the running handlers, by peer and request ID. It holds none that are cancelled or finished.
-    registry: Registry<S>,
+    registry: SortedMap<(S::Peer, u32), S::Stream>,
     pending: Pending<S>,
     closed: bool,
     max_page: usize,
-    how: Strategies,
 }
 
 /// The server's side of one exchange.
@@ -140,14 +135,13 @@ pub struct Canceled<S: Space> {
 impl<S: Space> Server<S> {
     /// Creates a server without handlers. `max_page` is the maximum number of hashes in an offer, at least 1.
     /// `pending_cancels` is the maximum per peer.
-    pub const fn new(max_page: usize, pending_cancels: usize, how: Strategies) -> Self {
+    pub const fn new(max_page: usize, pending_cancels: usize) -> Self {
         Self {
             handlers: SortedMap::new(),
-            registry: Registry::new(how.keys, how.unregister),
+            registry: SortedMap::new(),
             pending: Pending::new(pending_cancels),
             closed: false,
             max_page,
-            how,
         }
     }
 
@@ -169,7 +163,7 @@ impl<S: Space> Server<S> {
         let (state, replaced) = if canceled {
             (HandlerState::Canceled, None)
         } else {
-            let replaced = self.registry.enter(peer, ruid, stream);
+            let replaced = self.registry.insert((peer, ruid), stream);
             (HandlerState::Open, replaced)
         };
         if let Some(replaced) = &replaced {
@@ -224,7 +218,7 @@ impl<S: Space> Server<S> {
             handler.state,
             HandlerState::Open | HandlerState::Waiting { .. }
         );
-        if before && handler.early.is_none() && self.how.early_want == EarlyWant::Kept {
+        if before && handler.early.is_none() {
             handler.early = Some(bit_vector);
         }
     }
@@ -240,7 +234,7 @@ impl<S: Space> Server<S> {
         let HandlerState::Offered { hashes, .. } = self.running(&stream)? else {
             return Err(HandlerError::OutOfTurn);
         };
-        let ending = process_want(storage, hashes, bit_vector, &self.how);
+        let ending = process_want(storage, hashes, bit_vector);
         self.finish(&stream);
         ending
     }
@@ -255,28 +249,22 @@ impl<S: Space> Server<S> {
 
     /// Removes a cancelled or finished handler. Has no effect on a running one.
     pub fn forget(&mut self, stream: S::Stream) {
-        let Some(handler) = self.handlers.get(&stream) else {
-            return;
-        };
-        if handler.is_running() {
-            return;
+        if self
+            .handlers
+            .get(&stream)
+            .is_some_and(|handler| !handler.is_running())
+        {
+            self.handlers.remove(&stream);
         }
-        if matches!(handler.state, HandlerState::Canceled) {
-            // A cancelled handler ends only now. It is already unregistered, so this matters only for D25.
-            self.registry.leave(handler.peer, handler.ruid, stream);
-        }
-        self.handlers.remove(&stream);
     }
 
     /// Cancels the peer's handler with this request ID, or keeps the cancel until that handler registers (spec 8.3).
     pub fn cancel(&mut self, peer: S::Peer, ruid: u32) -> Canceled<S> {
-        let canceled = self.registry.take(peer, ruid);
+        let canceled = self.registry.remove(&(peer, ruid));
         if let Some(stream) = &canceled {
             self.set(stream, HandlerState::Canceled);
         }
-        let pending = canceled.is_none()
-            && self.how.early_cancel == EarlyCancel::Pending
-            && self.pending.note(peer, ruid);
+        let pending = canceled.is_none() && self.pending.note(peer, ruid);
         Canceled { canceled, pending }
     }
 
@@ -284,8 +272,7 @@ impl<S: Space> Server<S> {
     /// ordered by ruid. Linear in the number of all handlers.
     pub fn peer_gone(&mut self, peer: S::Peer) -> Vec<S::Stream> {
         self.pending.forget(&peer);
-        let ends = self.how.gone == Gone::Canceled;
-        self.cancel_where(|handler| ends && handler.peer == peer)
+        self.cancel_where(|handler| handler.peer == peer)
     }
 
     /// Cancels all handlers, drops all pending cancels, and refuses new handlers (spec 8.4). Returns the handlers'
@@ -338,7 +325,7 @@ impl<S: Space> Server<S> {
         range: (i32, u64, u64),
         timer: Timer,
     ) -> Result<Ranged<S>, HandlerError> {
-        match collect(storage, range, self.max_page, timer, &self.how) {
+        match collect(storage, range, self.max_page, timer) {
             Err(error) => {
                 self.finish(&stream);
                 Err(error.into())
@@ -367,10 +354,11 @@ impl<S: Space> Server<S> {
         }
     }
 
+    /// Finishes a running handler. Its key is still its own, because a handler that is replaced is cancelled at once.
     fn finish(&mut self, stream: &S::Stream) {
         self.set(stream, HandlerState::Finished);
         if let Some(Handler { peer, ruid, .. }) = self.handlers.get(stream) {
-            self.registry.leave(*peer, *ruid, *stream);
+            self.registry.remove(&(*peer, *ruid));
         }
     }
 
@@ -384,7 +372,7 @@ impl<S: Space> Server<S> {
         gone.sort_unstable();
         for (peer, ruid, stream) in &gone {
             self.set(stream, HandlerState::Canceled);
-            self.registry.leave(*peer, *ruid, *stream);
+            self.registry.remove(&(*peer, *ruid));
         }
         gone.into_iter().map(|(_, _, stream)| stream).collect()
     }
@@ -406,7 +394,6 @@ pub fn process_want<S: Space>(
     storage: &impl Storage<S>,
     hashes: &[S::Address],
     bit_vector: &[u8],
-    how: &Strategies,
 ) -> Result<Ending<S>, HandlerError> {
     let bits = BitVector::from_bytes(bit_vector, hashes.len())?;
     let mut ending = Ending {
@@ -420,6 +407,5 @@ pub fn process_want<S: Space>(
             None => ending.missing.push(hash),
         }
     }
-    faulty::withhold(&mut ending, how.collected);
     Ok(ending)
 }

@@ -21,10 +21,6 @@ pub trait Space:
     /// Number of bins of a store.
     const BINS: u8 = super::limits::BINS;
 
-    /// Whether the versions of an address have fingerprints (spec 3.4). Such a space implements [`Self::split_stamp`],
-    /// [`Self::data_bytes`] and [`Self::digest`]. In any other, an address has only one valid payload.
-    const HAS_FINGERPRINTS: bool = false;
-
     /// A node's overlay address, by which its neighbours identify it.
     type Peer: Copy + Ord + Hash + Debug + Serialize + Send + Sync;
     /// A chunk address.
@@ -58,19 +54,13 @@ pub trait Space:
     fn is_stamped(verifier: &Self::Verifier, address: &Self::Address, stamp: &Self::Stamp) -> bool;
 
     /// Returns the batch and the serial of a well-formed stamp, by which versions are merged (spec 3.4).
-    fn split_stamp(_stamp: &Self::Stamp) -> Option<(&[u8], &[u8])> {
-        None
-    }
+    fn split_stamp(stamp: &Self::Stamp) -> Option<(&[u8], &[u8])>;
 
     /// Returns the bytes of a chunk's data, from which its fingerprint is computed (spec 3.4).
-    fn data_bytes(_data: &Self::Data) -> &[u8] {
-        &[]
-    }
+    fn data_bytes(data: &Self::Data) -> &[u8];
 
     /// Hashes the concatenated parts of a version into its fingerprint (spec 3.4).
-    fn digest(_parts: &[&[u8]]) -> u64 {
-        0
-    }
+    fn digest(parts: &[&[u8]]) -> u64;
 
     /// Returns whether a delivery fits into one message (spec 6). That of a valid chunk with well-formed stamps does.
     fn fits(_delivery: &Delivery<Self>) -> bool {
@@ -183,6 +173,23 @@ impl<const BINS: u8> Space for Small<BINS> {
 
     fn is_stamped((): &(), _: &u8, stamp: &bool) -> bool {
         *stamp
+    }
+
+    /// Returns `None`, because these stamps name no batch. Versions then differ only in their data.
+    fn split_stamp(_: &bool) -> Option<(&[u8], &[u8])> {
+        None
+    }
+
+    fn data_bytes(data: &SmallData) -> &[u8] {
+        match data {
+            SmallData::Valid => &[1],
+            SmallData::Invalid => &[0],
+        }
+    }
+
+    /// Returns the sum of the bytes, which is 2 for a valid chunk and 1 for an invalid one.
+    fn digest(parts: &[&[u8]]) -> u64 {
+        parts.concat().into_iter().map(u64::from).sum()
     }
 }
 

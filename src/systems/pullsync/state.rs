@@ -10,7 +10,6 @@ use super::message::{Input, Output};
 use super::node::{Host, Node, Settings};
 use super::space::Space;
 use super::store::{Disk, Failing, Recording, Write};
-use super::strategy::Syncing;
 
 /// A node with its disk. Outputs include the disk writes. Each write is synced before later outputs, unless it only
 /// updates an interval set or a peer's epoch.
@@ -61,7 +60,6 @@ impl<S: Space> Machine for State<S> {
                 failing: &failing,
             },
             outputs,
-            syncing: self.node.settings().strategies.syncing,
         };
         self.node.take(&mut recorded, input);
         recorded.tell_writes();
@@ -73,7 +71,6 @@ impl<S: Space> Machine for State<S> {
 struct RecordingHost<'a, S: Space> {
     storage: Recording<'a, S>,
     outputs: &'a mut Vec<Output<S>>,
-    syncing: Syncing,
 }
 
 impl<S: Space> RecordingHost<'_, S> {
@@ -84,7 +81,7 @@ impl<S: Space> RecordingHost<'_, S> {
         let told = |write: &Write<S>| {
             !matches!(write, Write::SetIntervals { .. } | Write::MeetEpoch { .. })
         };
-        let syncs = self.syncing == Syncing::BeforeTold && self.storage.writes.iter().any(told);
+        let syncs = self.storage.writes.iter().any(told);
         let writes = self.storage.writes.drain(..).map(Output::Write);
         self.outputs.extend(writes);
         self.outputs.extend(syncs.then_some(Output::Sync));

@@ -214,11 +214,9 @@ pub fn fingerprints<S: Space>(
     hashes: &[S::Address],
 ) -> Result<Vec<u64>, StoreError> {
     let mut fingerprints = Vec::new();
-    if S::HAS_FINGERPRINTS {
-        for address in hashes {
-            let version = Version::read(storage, address)?;
-            fingerprints.push(version.map_or(0, |version| version.fingerprint()));
-        }
+    for address in hashes {
+        let version = Version::read(storage, address)?;
+        fingerprints.push(version.map_or(0, |version| version.fingerprint()));
     }
     Ok(fingerprints)
 }

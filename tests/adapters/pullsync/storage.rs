@@ -16,7 +16,6 @@ use concord_systems::pullsync::process::Store as _;
 use concord_systems::pullsync::puller::Puller;
 use concord_systems::pullsync::{
     Address, Batches, Chunk, Disk, IntervalSet, Mode, Neighbour, Real, Storage, StoreError,
-    Strategies,
 };
 use proptest::collection::vec;
 use proptest::option;
@@ -168,7 +167,7 @@ proptest! {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("chunks.redb");
         let mut database = open(&file);
-        let mut disk = Disk::<Real>::new(OVERLAY, Strategies::CORRECT);
+        let mut disk = Disk::<Real>::of(OVERLAY);
         let mut lives = 1;
         disk.begin_epoch(lives);
         for call in &calls {
@@ -331,7 +330,7 @@ fn first_release_store_opens_and_gains_epochs_and_stamps() {
 
 /// Returns the bins whose sets a peer deletes when it fetches the store's cursors.
 fn reset_bins(peer: &mut Disk<Real>, store: &ChunkStore) -> Vec<u8> {
-    let mut puller = Puller::new(BINS, Strategies::CORRECT);
+    let mut puller = Puller::new(BINS);
     let neighbour = Neighbour {
         peer: OVERLAY,
         order: 0,
@@ -339,7 +338,7 @@ fn reset_bins(peer: &mut Disk<Real>, store: &ChunkStore) -> Vec<u8> {
     puller.change(peer, 0, &[neighbour]).unwrap();
     let (cursors, epochs) = (store.cursors().unwrap(), store.epochs().unwrap());
     puller
-        .cursors_since(peer, OVERLAY, Some(&cursors), &epochs)
+        .cursors(peer, OVERLAY, Some(&cursors), &epochs)
         .unwrap()
         .reset
 }

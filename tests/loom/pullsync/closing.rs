@@ -5,23 +5,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use loom_support::process::own_process;
 
-use crate::explore::{both_ways, explore, fails};
+use crate::explore::{both_ways, explore};
 use crate::small_streams::{
     LIVE, SmallDriver, SmallShell, SmallSpace, actions, chunk, connect, node, open, range,
 };
 use crate::tasks::finish;
 
-use super::shell::{self, Action, Enrolling, Event, Joining};
+use super::shell::{Action, Event};
 use super::{
-    CORE, DEADLOCK, Mode, PEER, Protocol, RUID, SHELL, accepted, assert_registered, joined,
-    routine, serve, server,
+    Mode, PEER, Protocol, RUID, accepted, assert_registered, joined, routine, serve, server,
 };
 
 /// Closes the node while a handler's reader and writer are waiting.
 #[test]
 fn close_terminates_a_waiting_handler() {
     explore("pullsync: a close among waiting", 510, Some(2), || {
-        let shell = server(1, 0, CORE, SHELL);
+        let shell = server(1, 0);
         let (mut reader, mut writer) = accepted(&shell, PEER, 0);
         open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
         let reading = routine(&shell, move |_| {
@@ -37,8 +36,8 @@ fn close_terminates_a_waiting_handler() {
 }
 
 /// Opens a handler while the node closes and is awaited. Returns whether the stream was accepted.
-fn close_and_open(how: shell::Strategies) -> bool {
-    let shell = server(1, 0, CORE, how);
+fn close_and_open() -> bool {
+    let shell = server(1, 0);
     let over = Arc::new(AtomicBool::new(false));
     let handler = {
         let over = Arc::clone(&over);
@@ -64,15 +63,13 @@ fn close_and_open(how: shell::Strategies) -> bool {
 
 #[test]
 fn no_routine_joins_after_shutdown_is_awaited() {
-    both_ways("pullsync: close, open", 190, Some(3), || {
-        close_and_open(SHELL)
-    });
+    both_ways("pullsync: close, open", 190, Some(3), close_and_open);
 }
 
 #[test]
 fn storage_does_not_change_after_shutdown() {
     both_ways("pullsync: close, put", 12, Some(2), || {
-        let shell = server(1, 0, CORE, SHELL);
+        let shell = server(1, 0);
         let putting = routine(&shell, |shell| shell.put(Mode::Upload, vec![chunk(0)]));
         finish(shell.ended());
         let at_the_end = shell.inspect(|_, disk| disk.clone());
@@ -82,23 +79,9 @@ fn storage_does_not_change_after_shutdown() {
     });
 }
 
-/// Reproduces defect D33.
-#[test]
-fn joining_after_shutdown_is_detected() {
-    let how = shell::Strategies {
-        joining: Joining::Always,
-        ..SHELL
-    };
-    let found = fails(move || close_and_open(how));
-    assert!(
-        found.contains("joined after the end") || found.contains(DEADLOCK),
-        "{found}"
-    );
-}
-
 /// Closes the node while a peer opens a stream and sends nothing.
-fn close_and_accept(how: shell::Strategies) -> bool {
-    let shell = server(1, 0, CORE, how);
+fn close_and_accept() -> bool {
+    let shell = server(1, 0);
     let silent = routine(&shell, |shell| {
         let accepted = shell.accepted(PEER, (PEER, 0), Protocol::Cursors);
         let Ok((mut reader, mut writer)) = accepted else {
@@ -114,20 +97,7 @@ fn close_and_accept(how: shell::Strategies) -> bool {
 
 #[test]
 fn idle_stream_ends_when_the_node_closes() {
-    both_ways("pullsync: close, accept", 65, Some(3), || {
-        close_and_accept(SHELL)
-    });
-}
-
-/// Detects a seeded bug.
-#[test]
-fn late_stream_enrollment_deadlocks() {
-    let how = shell::Strategies {
-        enrolling: Enrolling::AfterStep,
-        ..SHELL
-    };
-    let found = fails(move || close_and_accept(how));
-    assert!(found.contains(DEADLOCK), "{found}");
+    both_ways("pullsync: close, accept", 65, Some(3), close_and_accept);
 }
 
 /// As in the adapters, peer updates continue while the driver waits and two routines close the node.
@@ -135,7 +105,7 @@ fn late_stream_enrollment_deadlocks() {
 fn a_second_close_is_harmless_and_the_driver_ends() {
     own_process!();
     both_ways("pullsync: two closes", 9_200, Some(2), || {
-        let (shell, driver) = node(1, 0, CORE, SHELL);
+        let (shell, driver) = node(1, 0);
         let shell = super::Arc::new(shell);
         let driving = routine(&shell, move |_| drive(driver));
         let closers = [(); 2].map(|()| {
@@ -170,7 +140,7 @@ fn drive(mut driver: SmallDriver) -> Vec<Event<SmallSpace>> {
 #[test]
 fn a_dropped_reader_ends_its_handler() {
     explore("pullsync: a dropped reader", 1_000, None, || {
-        let shell = server(1, 0, CORE, SHELL);
+        let shell = server(1, 0);
         let (mut reader, mut writer) = accepted(&shell, PEER, 0);
         open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
         let writing = routine(&shell, move |_| actions(&mut writer));
@@ -185,7 +155,7 @@ fn a_dropped_reader_ends_its_handler() {
 #[test]
 fn a_dropped_shell_ends_its_routines() {
     explore("pullsync: a dropped shell", 130, Some(2), || {
-        let (shell, driver) = node(1, 0, CORE, SHELL);
+        let (shell, driver) = node(1, 0);
         let (mut reader, mut writer) = accepted(&shell, PEER, 0);
         let driving = loom::thread::spawn(move || drive(driver));
         let reading = loom::thread::spawn(move || {

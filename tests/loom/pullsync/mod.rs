@@ -21,20 +21,12 @@ use crate::small_streams::{
     SmallAction, SmallReader, SmallShell, SmallSpace, SmallWriter, actions, node, open,
 };
 
-const DEADLOCK: &str = "deadlock";
-const CORE: strategy::Strategies = strategy::Strategies::CORRECT;
-const SHELL: shell::Strategies = shell::Strategies::CORRECT;
 const PEER: u8 = 1;
 const RUID: u32 = 7;
 
 /// A node without a driver.
-fn server(
-    max_page: usize,
-    chunks: u8,
-    core: strategy::Strategies,
-    how: shell::Strategies,
-) -> Arc<SmallShell> {
-    let (shell, driver) = node(max_page, chunks, core, how);
+fn server(max_page: usize, chunks: u8) -> Arc<SmallShell> {
+    let (shell, driver) = node(max_page, chunks);
     drop(driver);
     Arc::new(shell)
 }

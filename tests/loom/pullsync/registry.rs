@@ -1,17 +1,15 @@
 //! Handlers that open, finish and are cancelled under one key (spec 8.1, 8.3, 8.4).
 
-use crate::explore::{both_ways, explore, fails};
+use crate::explore::{both_ways, explore};
 use crate::small_streams::{
-    LIVE, SmallAction, SmallReader, SmallShell, SmallWriter, actions, cancel, canceler, chunk,
-    give, open, range, want,
+    LIVE, SmallAction, SmallReader, SmallShell, SmallWriter, VALID_FINGERPRINT, actions, cancel,
+    canceler, chunk, give, open, range, want,
 };
 use crate::tasks::{finish, poll_once};
 
-use super::shell::{self, Action, Registering, Stopping, Waiting};
-use super::strategy::{EarlyCancel, Keys, Strategies, Unregister};
+use super::shell::Action;
 use super::{
-    CORE, DEADLOCK, Message, Mode, PEER, RUID, SHELL, accepted, assert_registered, joined, routine,
-    serve, server,
+    Message, Mode, PEER, RUID, accepted, assert_registered, joined, routine, serve, server,
 };
 
 fn offer(topmost: u64, chunks: &[u8]) -> SmallAction {
@@ -19,7 +17,7 @@ fn offer(topmost: u64, chunks: &[u8]) -> SmallAction {
     Action::Send(Message::Offer {
         topmost,
         hashes,
-        fingerprints: Vec::new(),
+        fingerprints: vec![VALID_FINGERPRINT; chunks.len()],
     })
 }
 
@@ -28,8 +26,8 @@ fn is_delivery(action: &SmallAction) -> bool {
 }
 
 /// Opens a handler that would wait forever, concurrently with its cancellation. Returns whether the cancel came first.
-fn open_and_cancel(core: Strategies, how: shell::Strategies) -> bool {
-    let shell = server(1, 0, core, how);
+fn open_and_cancel() -> bool {
+    let shell = server(1, 0);
     let canceling = canceler(&shell, PEER, 1);
     let stream = accepted(&shell, PEER, 0);
     let handler = routine(&shell, move |_| serve(stream, range(1, LIVE)));
@@ -43,36 +41,12 @@ fn open_and_cancel(core: Strategies, how: shell::Strategies) -> bool {
 
 #[test]
 fn handler_ends_in_either_order_of_open_and_cancel() {
-    both_ways("pullsync: open, cancel", 140, Some(3), || {
-        open_and_cancel(CORE, SHELL)
-    });
-}
-
-/// Reproduces defect D26.
-#[test]
-fn a_forgotten_cancel_is_found() {
-    let core = Strategies {
-        early_cancel: EarlyCancel::Forgotten,
-        ..CORE
-    };
-    let found = fails(move || open_and_cancel(core, SHELL));
-    assert!(found.contains(DEADLOCK), "{found}");
-}
-
-/// Reproduces defect D26 between the check and the registration.
-#[test]
-fn a_cancel_between_check_and_registration_is_found() {
-    let how = shell::Strategies {
-        registering: Registering::CheckThenInsert,
-        ..SHELL
-    };
-    let found = fails(move || open_and_cancel(CORE, how));
-    assert!(found.contains(DEADLOCK), "{found}");
+    both_ways("pullsync: open, cancel", 140, Some(3), open_and_cancel);
 }
 
 /// Sends a handler its `Want`, concurrently with its cancellation. Returns whether the handler finished.
 fn finish_and_cancel() -> bool {
-    let shell = server(1, 1, CORE, SHELL);
+    let shell = server(1, 1);
     let canceling = canceler(&shell, PEER, 1);
     let (mut reader, mut writer) = offered(&shell);
     let handler = routine(&shell, move |_| {
@@ -99,7 +73,7 @@ fn handler_delivers_all_chunks_or_is_reset() {
 
 /// Opens two handlers under one key, then cancels the key. Returns whether the second stream registered first.
 fn open_twice() -> bool {
-    let shell = server(1, 0, CORE, SHELL);
+    let shell = server(1, 0);
     let canceling = canceler(&shell, PEER, 2);
     let streams = [0, 1].map(|stream| accepted(&shell, PEER, stream));
     let handlers = streams.map(|(mut reader, writer)| {
@@ -135,8 +109,8 @@ fn the_later_of_two_handlers_replaces_the_other() {
 
 /// Finishes a handler while another opens under its key, then cancels the key. Returns whether the first handler
 /// finished.
-fn finish_and_replace(core: Strategies) -> bool {
-    let shell = server(1, 1, core, SHELL);
+fn finish_and_replace() -> bool {
+    let shell = server(1, 1);
     let canceling = canceler(&shell, PEER, 2);
     let mut first = offered(&shell);
     let finishing = routine(&shell, move |_| {
@@ -154,25 +128,12 @@ fn finish_and_replace(core: Strategies) -> bool {
 
 #[test]
 fn finished_handler_does_not_unregister_its_successor() {
-    both_ways("pullsync: finish, open", 270, Some(3), || {
-        finish_and_replace(CORE)
-    });
-}
-
-/// Reproduces defect D25.
-#[test]
-fn unregistering_a_successor_deadlocks() {
-    let core = Strategies {
-        unregister: Unregister::Key,
-        ..CORE
-    };
-    let found = fails(move || finish_and_replace(core));
-    assert!(found.contains(DEADLOCK), "{found}");
+    both_ways("pullsync: finish, open", 270, Some(3), finish_and_replace);
 }
 
 /// Two peers open handlers under one ruid, and each cancels its own.
-fn two_peers(core: Strategies) {
-    let shell = server(1, 0, core, SHELL);
+fn two_peers() {
+    let shell = server(1, 0);
     let peers = [PEER, PEER + 1].map(|peer| {
         let (mut reader, mut writer) = accepted(&shell, peer, 0);
         let canceling = canceler(&shell, peer, 1);
@@ -188,27 +149,13 @@ fn two_peers(core: Strategies) {
 
 #[test]
 fn cancel_affects_only_handlers_of_the_same_peer() {
-    explore("pullsync: two peers", 380, Some(2), || two_peers(CORE));
-}
-
-/// Reproduces defect D24.
-#[test]
-fn ruids_shared_across_peers_are_detected() {
-    let core = Strategies {
-        keys: Keys::Shared,
-        ..CORE
-    };
-    let found = fails(move || two_peers(core));
-    assert!(
-        found.contains("nobody else") || found.contains(DEADLOCK),
-        "{found}"
-    );
+    explore("pullsync: two peers", 380, Some(2), two_peers);
 }
 
 /// Stores a chunk that completes a handler's page, concurrently with its cancellation. Returns whether the offer was
 /// sent.
 fn put_and_cancel() -> bool {
-    let shell = server(1, 0, CORE, SHELL);
+    let shell = server(1, 0);
     let canceling = canceler(&shell, PEER, 1);
     let (mut reader, mut writer) = accepted(&shell, PEER, 0);
     open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
@@ -231,7 +178,7 @@ fn a_waiting_handler_is_woken_by_chunk_and_cancel() {
 
 /// Like `put_and_cancel`, but the page is incomplete and waits for its timer.
 fn put_and_cancel_of_a_longer_page() -> bool {
-    let shell = server(2, 0, CORE, SHELL);
+    let shell = server(2, 0);
     let canceling = canceler(&shell, PEER, 1);
     let (mut reader, mut writer) = accepted(&shell, PEER, 0);
     open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
@@ -269,7 +216,7 @@ fn idle_timer_racing_with_cancel_is_handled() {
 
 /// Sends a handler its `Want` while its peer disconnects. Returns whether the handler finished.
 fn finish_and_disconnect() -> bool {
-    let shell = server(1, 1, CORE, SHELL);
+    let shell = server(1, 1);
     let (mut reader, mut writer) = offered(&shell);
     let handler = routine(&shell, move |_| {
         let _ = give(&mut reader, want());
@@ -297,8 +244,8 @@ fn peer_disconnect_ends_its_handler() {
 }
 
 /// Cancels a handler while its reader and writer are both waiting.
-fn cancel_of_waiting_halves(how: shell::Strategies) {
-    let shell = server(1, 0, CORE, how);
+fn cancel_of_waiting_halves() {
+    let shell = server(1, 0);
     let canceling = canceler(&shell, PEER, 1);
     let (mut reader, mut writer) = accepted(&shell, PEER, 0);
     open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
@@ -315,14 +262,17 @@ fn cancel_of_waiting_halves(how: shell::Strategies) {
 
 #[test]
 fn a_cancel_ends_both_routines_of_a_handler() {
-    explore("pullsync: a cancel among waiting", 410, Some(2), || {
-        cancel_of_waiting_halves(SHELL);
-    });
+    explore(
+        "pullsync: a cancel among waiting",
+        410,
+        Some(2),
+        cancel_of_waiting_halves,
+    );
 }
 
 /// Cancels a handler whose writer is busy until the reader has ended.
-fn cancel_while_the_writer_is_busy(how: shell::Strategies) {
-    let shell = server(1, 0, CORE, how);
+fn cancel_while_the_writer_is_busy() {
+    let shell = server(1, 0);
     let canceling = canceler(&shell, PEER, 1);
     let (mut reader, mut writer) = accepted(&shell, PEER, 0);
     open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
@@ -337,31 +287,12 @@ fn cancel_while_the_writer_is_busy(how: shell::Strategies) {
 
 #[test]
 fn a_cancel_ends_a_reader_whose_writer_is_busy() {
-    explore("pullsync: a cancel beside a busy writer", 430, None, || {
-        cancel_while_the_writer_is_busy(SHELL);
-    });
-}
-
-/// Detects a seeded bug.
-#[test]
-fn unstopped_reader_deadlocks() {
-    let how = shell::Strategies {
-        stopping: Stopping::WriterOnly,
-        ..SHELL
-    };
-    let found = fails(move || cancel_while_the_writer_is_busy(how));
-    assert!(found.contains(DEADLOCK), "{found}");
-}
-
-/// Detects a seeded bug.
-#[test]
-fn lost_wakeup_between_check_and_wait_deadlocks() {
-    let how = shell::Strategies {
-        waiting: Waiting::CheckThenEnlist,
-        ..SHELL
-    };
-    let found = fails(move || cancel_of_waiting_halves(how));
-    assert!(found.contains(DEADLOCK), "{found}");
+    explore(
+        "pullsync: a cancel beside a busy writer",
+        430,
+        None,
+        cancel_while_the_writer_is_busy,
+    );
 }
 
 /// Returns a handler that has offered a page of one chunk.

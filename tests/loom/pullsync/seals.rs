@@ -1,14 +1,14 @@
 //! The interval set that the two workers of a bin share (spec 9.4, 9.5).
 
-use crate::explore::{both_ways, fails};
+use crate::explore::both_ways;
 use crate::small_streams::{
     BIN, SmallDriver, SmallReader, SmallShell, SmallSpace, SmallWriter, connect, give, node,
 };
 use crate::tasks::finish;
 
 use super::message::{Failure, Protocol};
-use super::shell::{self, Action, Event, Sealing};
-use super::{Arc, CORE, Message, PEER, SHELL, Storage, joined, routine, strategy};
+use super::shell::{Action, Event};
+use super::{Arc, Message, PEER, Storage, joined, routine};
 
 /// The cursor that the peer reports.
 const CURSOR: u64 = 3;
@@ -22,8 +22,8 @@ struct Pulling {
     live: (SmallReader, SmallWriter),
 }
 
-fn pulling(core: strategy::Strategies, how: shell::Strategies) -> Pulling {
-    let (shell, mut driver) = node(1, 0, core, how);
+fn pulling() -> Pulling {
+    let (shell, mut driver) = node(1, 0);
     connect(&shell, PEER).expect("the node is open");
     let (mut fetch, writer) = opened(&shell, &mut driver, 0);
     let cursors = vec![CURSOR; usize::from(BIN) + 1];
@@ -89,13 +89,13 @@ fn sealed(shell: &SmallShell) -> Option<Vec<(u64, u64)>> {
 }
 
 /// Lets both workers seal concurrently. Returns whether the live worker was first.
-fn hist_and_live(core: strategy::Strategies, how: shell::Strategies) -> bool {
+fn hist_and_live() -> bool {
     let Pulling {
         shell,
         mut driver,
         mut hist,
         mut live,
-    } = pulling(core, how);
+    } = pulling();
     let topmost = CURSOR + 5;
     let first = routine(&shell, move |_| give(&mut hist.0, empty(CURSOR)));
     give(&mut live.0, empty(topmost)).expect("nobody stops it");
@@ -106,41 +106,17 @@ fn hist_and_live(core: strategy::Strategies, how: shell::Strategies) -> bool {
 
 #[test]
 fn concurrent_seals_of_both_workers_are_kept() {
-    both_ways("pullsync: seal, seal", 7, None, || {
-        hist_and_live(CORE, SHELL)
-    });
-}
-
-/// Reproduces defect D35 in the shell.
-#[test]
-fn non_atomic_seal_loses_an_update() {
-    let how = shell::Strategies {
-        sealing: Sealing::ReadThenWrite,
-        ..SHELL
-    };
-    let found = fails(move || hist_and_live(CORE, how));
-    assert!(found.contains("lost"), "{found}");
-}
-
-/// Reproduces defect D35 in the core.
-#[test]
-fn seal_from_a_set_read_at_exchange_start_loses_an_update() {
-    let core = strategy::Strategies {
-        sealing: strategy::Sealing::ReadEarly,
-        ..CORE
-    };
-    let found = fails(move || hist_and_live(core, SHELL));
-    assert!(found.contains("lost"), "{found}");
+    both_ways("pullsync: seal, seal", 7, None, hist_and_live);
 }
 
 /// Seals a range while all sets are deleted. Returns whether the seal came first.
-fn seal_and_reset(how: shell::Strategies) -> bool {
+fn seal_and_reset() -> bool {
     let Pulling {
         shell,
         driver,
         mut hist,
         live,
-    } = pulling(CORE, how);
+    } = pulling();
     drop((driver, live));
     let sealing = routine(&shell, move |_| {
         let given = give(&mut hist.0, empty(CURSOR));
@@ -154,16 +130,5 @@ fn seal_and_reset(how: shell::Strategies) -> bool {
 
 #[test]
 fn no_seal_outlives_a_reset() {
-    both_ways("pullsync: seal, reset", 11, None, || seal_and_reset(SHELL));
-}
-
-/// Reproduces defect D35 in the shell.
-#[test]
-fn seal_from_a_set_read_before_a_reset_is_detected() {
-    let how = shell::Strategies {
-        sealing: Sealing::ReadThenWrite,
-        ..SHELL
-    };
-    let found = fails(move || seal_and_reset(how));
-    assert!(found.contains("vouches"), "{found}");
+    both_ways("pullsync: seal, reset", 11, None, seal_and_reset);
 }

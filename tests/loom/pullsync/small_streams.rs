@@ -8,7 +8,6 @@ use bytes::Bytes;
 use crate::pullsync::message::Protocol;
 use crate::pullsync::process::{Connection, Options};
 use crate::pullsync::shell::{Action, Driver, Reader, Refused, Shell, Stopped, Writer};
-use crate::pullsync::strategy::Strategies;
 use crate::pullsync::{Chunk, Disk, Message, Mode, Process, Settings, SmallData, Storage};
 use crate::tasks::finish;
 
@@ -22,23 +21,19 @@ pub(crate) type SmallAction = Action<SmallSpace>;
 
 pub(crate) const BIN: u8 = 1;
 pub(crate) const LIVE: u64 = u64::MAX;
+/// The fingerprint of every valid chunk of a small space.
+pub(crate) const VALID_FINGERPRINT: u64 = 2;
 
 /// Returns a node that holds the first `chunks` chunks of the bin.
-pub(crate) fn node(
-    max_page: usize,
-    chunks: u8,
-    core: Strategies,
-    how: crate::pullsync::shell::Strategies,
-) -> (SmallShell, SmallDriver) {
+pub(crate) fn node(max_page: usize, chunks: u8) -> (SmallShell, SmallDriver) {
     let settings = Settings {
         overlay: 0,
         bins: BIN + 1,
         max_page,
         pending_cancels: 128,
         verifier: (),
-        strategies: core,
     };
-    let mut disk = Disk::new(0, core);
+    let mut disk = Disk::of(0);
     let held: Vec<_> = (0..chunks).map(chunk).collect();
     disk.put(Mode::Upload, &held).expect("it does not fail");
     let options = Options {
@@ -47,7 +42,7 @@ pub(crate) fn node(
     };
     let started = Process::start(&mut disk, settings, NonZeroU64::MIN, options);
     let (process, _) = started.expect("it does not fail");
-    Shell::new(process, disk, how)
+    Shell::new(process, disk)
 }
 
 /// Reports the only connection of a node, which has the number 0.

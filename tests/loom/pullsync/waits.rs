@@ -1,15 +1,15 @@
 //! Tests blocked readers, and events.
 
-use crate::explore::{explore, fails};
+use crate::explore::explore;
 use crate::small_streams::{LIVE, actions, chunk, give, open, range, want};
 use crate::tasks::finish;
 
-use super::shell::{self, Action, Waiting};
-use super::{CORE, DEADLOCK, Mode, PEER, RUID, SHELL, accepted, joined, routine, server};
+use super::shell::Action;
+use super::{Mode, PEER, RUID, accepted, joined, routine, server};
 
 /// A peer sends its range and its `Want` at once, so the reader must wait until the offer is taken.
-fn a_reader_ahead(how: shell::Strategies) {
-    let shell = server(1, 1, CORE, how);
+fn a_reader_ahead() {
+    let shell = server(1, 1);
     let (mut reader, mut writer) = accepted(&shell, PEER, 0);
     let reading = routine(&shell, move |_| {
         open(&mut reader, RUID, range(1, 1))?;
@@ -25,26 +25,13 @@ fn a_reader_ahead(how: shell::Strategies) {
 
 #[test]
 fn reader_resumes_once_its_writer_is_idle() {
-    explore("pullsync: a reader ahead", 330, Some(3), || {
-        a_reader_ahead(SHELL)
-    });
-}
-
-/// Detects a seeded bug.
-#[test]
-fn a_lost_wake_up_of_a_reader_is_found() {
-    let how = shell::Strategies {
-        waiting: Waiting::CheckThenEnlist,
-        ..SHELL
-    };
-    let found = fails(move || a_reader_ahead(how));
-    assert!(found.contains(DEADLOCK), "{found}");
+    explore("pullsync: a reader ahead", 330, Some(3), a_reader_ahead);
 }
 
 #[test]
 fn disconnect_wakes_a_waiting_reader_and_writer() {
     explore("pullsync: a disconnect among waiting", 70, Some(2), || {
-        let shell = server(1, 0, CORE, SHELL);
+        let shell = server(1, 0);
         let (mut reader, mut writer) = accepted(&shell, PEER, 0);
         // The handles outlive their threads, since dropping one wakes the other.
         let reading = routine(&shell, move |_| {
@@ -64,7 +51,7 @@ fn disconnect_wakes_a_waiting_reader_and_writer() {
 #[test]
 fn outputs_of_two_puts_keep_the_order_of_their_steps() {
     explore("pullsync: two puts", 5, Some(2), || {
-        let shell = server(2, 0, CORE, SHELL);
+        let shell = server(2, 0);
         let (mut reader, mut writer) = accepted(&shell, PEER, 0);
         open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
         let other = routine(&shell, |shell| shell.put(Mode::Upload, vec![chunk(0)]));

@@ -7,11 +7,8 @@ use common::cases;
 use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::limits::EPOCHS;
 use concord_systems::pullsync::puller::{Puller, seal};
-use concord_systems::pullsync::strategy::Epochs;
 use concord_systems::pullsync::wire::{Kind, Message};
-use concord_systems::pullsync::{
-    Chunk, Disk, Mode, Neighbour, Small, SmallData, Storage as _, Strategies,
-};
+use concord_systems::pullsync::{Chunk, Disk, Mode, Neighbour, Small, SmallData, Storage as _};
 use proptest::prelude::*;
 
 use super::wire::peer;
@@ -53,7 +50,6 @@ struct Pair {
     chunks: u8,
     puller: Puller<Net>,
     own: Disk<Net>,
-    how: Strategies,
     /// The chunk that each number had when it was sealed.
     sealed: BTreeMap<u64, Option<u8>>,
     /// Whether nothing was lost since the peer last connected.
@@ -61,17 +57,16 @@ struct Pair {
 }
 
 impl Pair {
-    fn new(how: Strategies) -> Self {
-        let mut server = Disk::new(SERVER, how);
+    fn new() -> Self {
+        let mut server = Disk::of(SERVER);
         server.begin_epoch(1);
         Self {
             server,
             copies: Vec::new(),
             lives: 1,
             chunks: 0,
-            puller: Puller::new(2, how),
-            own: Disk::new(1, how),
-            how,
+            puller: Puller::new(2),
+            own: Disk::of(1),
             sealed: BTreeMap::new(),
             is_intact: true,
         }
@@ -109,7 +104,7 @@ impl Pair {
             Act::Copy => self.copies.push(self.server.clone()),
             Act::SetBack(copy) => {
                 let copy = copy.and_then(|copy| self.copies.get(copy)).cloned();
-                self.server = copy.unwrap_or_else(|| Disk::new(SERVER, self.how));
+                self.server = copy.unwrap_or_else(|| Disk::of(SERVER));
                 self.is_intact = false;
                 self.start();
             }
@@ -131,7 +126,7 @@ impl Pair {
         );
         let cursor = cursors[1];
         let puller = &mut self.puller;
-        let arrived = puller.cursors_since(&mut self.own, SERVER, Some(&cursors), &epochs);
+        let arrived = puller.cursors(&mut self.own, SERVER, Some(&cursors), &epochs);
         let reset = arrived.unwrap().reset;
         prop_assert!(
             reset.is_empty() || !self.is_intact,
@@ -154,15 +149,15 @@ impl Pair {
         }
         let missing: Vec<u64> = (1..=cursor).filter(|number| !is_sealed(number)).collect();
         for number in missing.into_iter().take(count as usize) {
-            seal(&mut self.own, &SERVER, BIN, number, number, &self.how).unwrap();
+            seal(&mut self.own, &SERVER, BIN, number, number).unwrap();
             self.sealed.insert(number, self.entry(number));
         }
         Ok(())
     }
 }
 
-fn runs(acts: &[Act], how: Strategies) -> Result<(), TestCaseError> {
-    let mut pair = Pair::new(how);
+fn runs(acts: &[Act]) -> Result<(), TestCaseError> {
+    let mut pair = Pair::new();
     acts.iter().try_for_each(|act| pair.act(*act))
 }
 
@@ -173,12 +168,12 @@ proptest! {
     fn sealed_ids_never_refer_to_a_different_chunk(
         acts in prop::collection::vec(act(), 1..40)
     ) {
-        runs(&acts, Strategies::CORRECT)?;
+        runs(&acts)?;
     }
 }
 
 #[test]
-fn without_epochs_a_refilled_store_hides_its_chunks() {
+fn refilled_store_is_noticed() {
     let acts = [
         Act::Put,
         Act::Connect(1),
@@ -186,13 +181,7 @@ fn without_epochs_a_refilled_store_hides_its_chunks() {
         Act::Put,
         Act::Connect(1),
     ];
-    runs(&acts, Strategies::CORRECT).expect("it is noticed");
-    let epochs = Epochs::Ignored;
-    let how = Strategies {
-        epochs,
-        ..Strategies::CORRECT
-    };
-    runs(&acts, how).expect_err("number 1 is another chunk");
+    runs(&acts).expect("it is noticed");
 }
 
 fn epoch(id: u64, cursor: u64) -> Epoch {
@@ -202,15 +191,15 @@ fn epoch(id: u64, cursor: u64) -> Epoch {
 
 /// Returns whether a peer that sealed 1..=5 resets its set on meeting a store with these epochs and 9 numbers.
 fn resets(met: Option<u64>, epochs: &[Epoch]) -> bool {
-    let mut puller = Puller::<Net>::new(2, Strategies::CORRECT);
+    let mut puller = Puller::<Net>::new(2);
     let mut disk = Disk::of(1);
-    seal(&mut disk, &SERVER, BIN, 1, 5, &Strategies::CORRECT).unwrap();
+    seal(&mut disk, &SERVER, BIN, 1, 5).unwrap();
     disk.meet_epoch(&SERVER, met).unwrap();
     let (peer, order) = (SERVER, BIN);
     puller
         .change(&disk, 0, &[Neighbour { peer, order }])
         .unwrap();
-    let arrived = puller.cursors_since(&mut disk, SERVER, Some(&[0, 9]), epochs);
+    let arrived = puller.cursors(&mut disk, SERVER, Some(&[0, 9]), epochs);
     let latest = epochs.last().map(|epoch| epoch.id);
     assert_eq!(disk.epoch_met(&SERVER), Ok(latest));
     arrived.unwrap().reset == [BIN]

@@ -16,7 +16,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use quickcheck::quickcheck;
 
-use crate::small::{CORRECT, chunk, delivery, holding, invalid, lacks, unstamped};
+use crate::small::{chunk, delivery, holding, invalid, lacks, unstamped};
 
 fn open(from: u64, to: u64) -> Exchange<Small> {
     Exchange::open(1, from, to, 9).unwrap().0
@@ -29,7 +29,7 @@ fn has_none(_: &u8) -> Result<bool, StoreError> {
 /// Returns an exchange that was offered these hashes and has none of them.
 fn offered(hashes: &[u8]) -> Exchange<Small> {
     let mut exchange = open(1, 9);
-    let answer = exchange.offer(9, hashes, has_none, &CORRECT).unwrap();
+    let answer = exchange.offer(9, hashes, has_none).unwrap();
     assert_eq!(answer.count, hashes.len());
     exchange
 }
@@ -38,7 +38,7 @@ fn take(
     exchange: &mut Exchange<Small>,
     chunk: Chunk<Small>,
 ) -> Result<Delivered<Small>, ExchangeError> {
-    exchange.delivery(delivery(chunk), lacks, &(), &CORRECT)
+    exchange.delivery(delivery(chunk), lacks, &())
 }
 
 /// Returns the indices of the bits set in the `Want`.
@@ -84,7 +84,7 @@ fn topmost_must_be_in_range_and_below_the_maximum() {
             let is_inside = from <= topmost && topmost <= to && topmost != MAX;
             for hashes in [&[][..], &[0x11], &[0]] {
                 let mut exchange = open(from, to);
-                let answer = exchange.offer(topmost, hashes, has_none, &CORRECT);
+                let answer = exchange.offer(topmost, hashes, has_none);
                 assert_eq!(answer == Err(refused.clone()), !is_inside);
                 assert!(is_inside || exchange.is_ended());
             }
@@ -95,7 +95,7 @@ fn topmost_must_be_in_range_and_below_the_maximum() {
 #[test]
 fn an_empty_offer_completes_the_exchange_without_a_want() {
     let mut exchange = open(1, 9);
-    let answer = exchange.offer(4, &[], |_| unreachable!(), &CORRECT);
+    let answer = exchange.offer(4, &[], |_| unreachable!());
     let expected = Offered {
         want: None,
         count: 0,
@@ -109,18 +109,18 @@ fn an_empty_offer_completes_the_exchange_without_a_want() {
 fn zero_hash_is_rejected_before_the_store_lookup() {
     let mut exchange = open(1, 9);
     let hashes = [0x11, 0x12, 0, 0x13, 0];
-    let answer = exchange.offer(9, &hashes, |_| unreachable!(), &CORRECT);
+    let answer = exchange.offer(9, &hashes, |_| unreachable!());
     assert_eq!(answer, Err(ExchangeError::ZeroAddress(2)));
     assert!(exchange.is_ended());
 }
 
 #[test]
 fn indexed_chunks_are_not_wanted() {
-    let mut disk = holding(&[0x12], CORRECT);
+    let mut disk = holding(&[0x12]);
     disk.put(Mode::Cache, &[chunk(0x13)]).unwrap();
     let mut exchange = open(1, 9);
     let hashes = [0x11, 0x12, 0x13];
-    let answer = exchange.offer(9, &hashes, |hash| disk.has(hash), &CORRECT);
+    let answer = exchange.offer(9, &hashes, |hash| disk.has(hash));
     let answer = answer.unwrap();
     assert_eq!(ones(&answer), [0, 2]);
     assert_eq!((answer.count, answer.topmost), (2, None));
@@ -131,7 +131,7 @@ fn indexed_chunks_are_not_wanted() {
 fn want_has_one_bit_per_offered_hash() {
     for length in 1u8..20 {
         let hashes: Vec<u8> = (1..=length).collect();
-        let answer = open(1, 99).offer(50, &hashes, has_none, &CORRECT);
+        let answer = open(1, 99).offer(50, &hashes, has_none);
         let want = answer.unwrap().want.unwrap();
         assert_eq!(want.len(), hashes.len());
         assert_eq!(want.bytes().len(), hashes.len() / 8 + 1);
@@ -141,7 +141,7 @@ fn want_has_one_bit_per_offered_hash() {
 #[test]
 fn all_zero_want_is_sent_and_completes_the_exchange() {
     let mut exchange = open(1, 9);
-    let answer = exchange.offer(9, &[0x11, 0x12], |_| Ok(true), &CORRECT);
+    let answer = exchange.offer(9, &[0x11, 0x12], |_| Ok(true));
     let answer = answer.unwrap();
     assert_eq!(answer.want.unwrap().bytes(), [0]);
     assert_eq!((answer.count, answer.topmost), (0, Some(9)));
@@ -152,7 +152,7 @@ fn all_zero_want_is_sent_and_completes_the_exchange() {
 fn duplicate_hash_is_wanted_once() {
     let mut exchange = open(1, 9);
     let hashes = [0x11, 0x12, 0x11, 0x13, 0x12];
-    let answer = exchange.offer(9, &hashes, has_none, &CORRECT).unwrap();
+    let answer = exchange.offer(9, &hashes, has_none).unwrap();
     assert_eq!(ones(&answer), [0, 1, 3]);
     assert_eq!(answer.count, 3);
     assert_eq!(exchange.outstanding(), [0x11, 0x12, 0x13]);
@@ -162,7 +162,7 @@ fn duplicate_hash_is_wanted_once() {
 fn a_store_that_fails_ends_the_exchange() {
     let mut exchange = open(1, 9);
     let failure = StoreError::Failed("no disk".into());
-    let answer = exchange.offer(9, &[0x11], |_| Err(failure.clone()), &CORRECT);
+    let answer = exchange.offer(9, &[0x11], |_| Err(failure.clone()));
     assert_eq!(answer, Err(ExchangeError::Store(failure)));
     assert!(exchange.is_ended());
 }
@@ -200,7 +200,7 @@ fn unsolicited_chunk_is_fatal() {
         stamp: true,
         stamps: Vec::new(),
     };
-    let taken = offered(&[0x11]).delivery(nothing, lacks, &(), &CORRECT);
+    let taken = offered(&[0x11]).delivery(nothing, lacks, &());
     assert_eq!(taken, Err(ExchangeError::UnsolicitedChunk));
 }
 
@@ -284,7 +284,6 @@ fn broken_exchange_returns_received_chunks() {
     let broken = Broken {
         kept: vec![chunk(0x13), chunk(0x12)],
         rejected: vec![0x11],
-        topmost: Some(9),
         ruid: 9,
     };
     assert_eq!(exchange.broken(), broken);
@@ -297,7 +296,6 @@ fn exchange_broken_before_an_offer_returns_nothing() {
     let nothing = Broken {
         kept: vec![],
         rejected: vec![],
-        topmost: None,
         ruid: 9,
     };
     let mut exchange = open(1, 9);
@@ -309,7 +307,7 @@ fn exchange_broken_before_an_offer_returns_nothing() {
 #[test]
 fn a_message_out_of_turn_ends_the_exchange() {
     let offer = |exchange: &mut Exchange<Small>| {
-        let answer = exchange.offer(9, &[], has_none, &CORRECT);
+        let answer = exchange.offer(9, &[], has_none);
         answer.expect_err("out of turn")
     };
     let mut early = open(1, 9);
@@ -333,7 +331,7 @@ fn exchange_validates_real_chunks_and_stamps() {
     let (bar, bar_data) = bmt::new(b"bar").unwrap();
     let run = |data: &Bytes, stamp: Bytes| {
         let (mut exchange, _) = Exchange::<Real>::open(0, 1, 2, 9).unwrap();
-        let answer = exchange.offer(2, &[foo, bar], |_| Ok(false), &CORRECT);
+        let answer = exchange.offer(2, &[foo, bar], |_| Ok(false));
         assert_eq!(answer.unwrap().want.unwrap().bytes(), [0b11]);
         let delivery = Delivery {
             address: Some(foo),
@@ -341,14 +339,14 @@ fn exchange_validates_real_chunks_and_stamps() {
             stamp,
             stamps: Vec::new(),
         };
-        exchange.delivery(delivery, lacks, &verifier, &CORRECT)
+        exchange.delivery(delivery, lacks, &verifier)
     };
     assert!(!run(&foo_data, stamp(5)).unwrap().rejected);
     assert!(run(&foo_data, stamp(6)).unwrap().rejected);
     assert!(run(&foo_data, stamp(5).slice(..96)).unwrap().rejected);
     assert_eq!(run(&bar_data, stamp(5)), Err(ExchangeError::InvalidChunk));
     let (mut exchange, _) = Exchange::<Real>::open(0, 1, 2, 9).unwrap();
-    let answer = exchange.offer(2, &[foo, Address::default()], |_| Ok(false), &CORRECT);
+    let answer = exchange.offer(2, &[foo, Address::default()], |_| Ok(false));
     assert_eq!(answer, Err(ExchangeError::ZeroAddress(1)));
 }
 
@@ -398,7 +396,7 @@ fn fate(exchange: &mut Exchange<Small>, coming: &[Coming]) -> Fate {
             stamp: *stamp,
             stamps: Vec::new(),
         };
-        match exchange.delivery(delivery, lacks, &(), &CORRECT) {
+        match exchange.delivery(delivery, lacks, &()) {
             Err(error) => return Fate::Fatal(error),
             Ok(Delivered {
                 complete: Some(complete),
@@ -431,7 +429,7 @@ proptest! {
         hashes in some_hashes(), held in prop::collection::btree_set(1u8..10, 0..6)
     ) {
         let mut exchange = open(1, 9);
-        let answer = exchange.offer(5, &hashes, |hash| Ok(held.contains(hash)), &CORRECT).unwrap();
+        let answer = exchange.offer(5, &hashes, |hash| Ok(held.contains(hash))).unwrap();
         let wanted: Vec<u8> = ones(&answer).into_iter().map(|index| hashes[index]).collect();
         let distinct: BTreeSet<u8> = wanted.iter().copied().collect();
         let offered: BTreeSet<u8> = hashes.iter().copied().collect();
@@ -449,7 +447,7 @@ proptest! {
         hashes in some_hashes(), order in select(vec![false, true]), coming in some_coming()
     ) {
         let mut exchange = open(1, 9);
-        exchange.offer(9, &hashes, has_none, &CORRECT).unwrap();
+        exchange.offer(9, &hashes, has_none).unwrap();
         let wanted: BTreeSet<u8> = hashes.iter().copied().collect();
         // Every wanted chunk is delivered, except those that a random delivery replaces.
         let mut all: Vec<Coming> = wanted.iter().map(|hash| (Some(*hash), SmallData::Valid, true)).collect();
@@ -466,7 +464,7 @@ proptest! {
     #[test]
     fn arbitrary_deliveries_match_the_oracle(hashes in some_hashes(), coming in some_coming()) {
         let mut exchange = open(1, 9);
-        exchange.offer(9, &hashes, has_none, &CORRECT).unwrap();
+        exchange.offer(9, &hashes, has_none).unwrap();
         let wanted = hashes.iter().copied().collect();
         prop_assert_eq!(fate(&mut exchange, &coming), fate_by_the_rules(&wanted, &coming));
         prop_assert!(exchange.is_ended());
@@ -478,7 +476,7 @@ quickcheck! {
         let count = u8::try_from(keys.len() % 40 + 1).expect("at most 40");
         let mut order: Vec<u8> = (1..=count).collect();
         let mut exchange = open(1, 99);
-        exchange.offer(50, &order, has_none, &CORRECT).unwrap();
+        exchange.offer(50, &order, has_none).unwrap();
         order.sort_by_key(|hash| keys.get(usize::from(*hash)).copied().unwrap_or(0));
         let coming: Vec<Coming> = order.iter().map(|hash| (Some(*hash), SmallData::Valid, true)).collect();
         fate(&mut exchange, &coming) == Fate::Complete(order, vec![])

@@ -4,13 +4,10 @@
 
 mod bits;
 mod chunks;
-mod convergence;
-mod defects;
 mod epochs;
 mod exchange;
 mod fuzz;
 mod intervals;
-mod network;
 mod node;
 mod process;
 mod puller;

@@ -1,5 +1,7 @@
 //! Tests one node, one input at a time.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use concord_systems::machine::Machine as _;
 use concord_systems::pullsync::epoch::Epoch;
@@ -7,20 +9,39 @@ use concord_systems::pullsync::error::{ExchangeError, Reason, SealError};
 use concord_systems::pullsync::message::{Exchanged, Failure, Protocol, Purpose};
 use concord_systems::pullsync::puller::{CursorsError, Range, Worker, WorkerState};
 use concord_systems::pullsync::store::{Failing, Placed, Scan};
-use concord_systems::pullsync::strategy::{
-    CancelDeadline, Eviction, Fetching, Hook, Partial, PutError, Sealing, SecondClose, Unopened,
-};
 use concord_systems::pullsync::wire::Kind;
 use concord_systems::pullsync::{
-    Chunk, Disk, Input, IntervalSet, Message, Mode, Neighbour, Output, State, Storage, StoreError,
-    Strategies, Write,
+    Chunk, Disk, Input, IntervalSet, Message, Mode, Neighbour, Output, Settings, Small, SmallData,
+    State, Storage, StoreError, Write,
 };
 
-use super::network::{Net, Stream, chunk, settings};
 use super::server::Unreadable;
+use super::small_streams::VALID_FINGERPRINT;
 
-const CORRECT: Strategies = Strategies::CORRECT;
 const MAX: u64 = u64::MAX;
+
+pub(crate) type Net = Small<3>;
+/// A stream id: the opener and a unique number.
+pub(crate) type Stream = (u8, u32);
+
+/// Returns a valid chunk, whose stamp is verifiable unless its address is a multiple of 8.
+pub(crate) const fn chunk(address: u8) -> Chunk<Net> {
+    Chunk {
+        address,
+        data: SmallData::Valid,
+        stamp: !address.is_multiple_of(8),
+    }
+}
+
+pub(crate) fn settings(overlay: u8) -> Arc<Settings<Net>> {
+    Arc::new(Settings {
+        overlay,
+        bins: 3,
+        max_page: 2,
+        pending_cancels: 2,
+        verifier: (),
+    })
+}
 
 /// Node 0. It syncs bin 2 from its peers at depth 2.
 struct Rig {
@@ -31,43 +52,43 @@ struct Rig {
 type Outputs = Vec<Output<Net>>;
 
 impl Rig {
-    fn new(how: Strategies) -> Self {
-        Self::on(Disk::new(0, how), how)
+    fn new() -> Self {
+        Self::on(Disk::of(0))
     }
 
-    fn on(disk: Disk<Net>, how: Strategies) -> Self {
+    fn on(disk: Disk<Net>) -> Self {
         Self {
-            state: State::new(settings(0, how), disk),
+            state: State::new(settings(0), disk),
             streams: 0,
         }
     }
 
     /// Returns a node that knows peer 1's cursor in bin 2, and waits for its workers' streams.
-    fn knowing(cursor: u64, how: Strategies) -> Self {
-        let mut rig = Self::new(how);
+    fn knowing(cursor: u64) -> Self {
+        let mut rig = Self::new();
         rig.change(2, &[1]);
         rig.cursor(1, cursor);
         rig
     }
 
     /// Returns a node whose hist worker has requested 1..=3 from peer 1, with ruid 7.
-    fn pulling(how: Strategies) -> (Self, Stream) {
-        let mut rig = Self::knowing(3, how);
+    fn pulling() -> (Self, Stream) {
+        let mut rig = Self::knowing(3);
         let (stream, _) = rig.opened(1, hist(1, 3));
         (rig, stream)
     }
 
     /// Returns a node that wants three chunks and has received one.
-    fn delivering(how: Strategies) -> (Self, Stream) {
-        let (mut rig, stream) = Self::pulling(how);
+    fn delivering() -> (Self, Stream) {
+        let (mut rig, stream) = Self::pulling();
         rig.message(stream, offer(3, &[0x21, 0x22, 0x23]));
         rig.message(stream, delivery(0x22));
         (rig, stream)
     }
 
     /// Returns a node with a handler for peer 1 and ruid 7 that waits for bin 2.
-    fn waiting(how: Strategies) -> (Self, Stream) {
-        let mut rig = Self::new(how);
+    fn waiting() -> (Self, Stream) {
+        let mut rig = Self::new();
         let stream = rig.accepted(Protocol::Pullsync);
         assert_eq!(rig.message(stream, Message::Ruid { ruid: 7 }), []);
         let outputs = rig.message(stream, get_range(1, MAX));
@@ -146,7 +167,7 @@ impl Rig {
         let mut set = IntervalSet::new(1);
         set.add(from, to).unwrap();
         disk.set_intervals(&1, 2, &set).unwrap();
-        *self = Self::on(disk, self.state.node().settings().strategies);
+        *self = Self::on(disk);
     }
 
     fn has(&self, address: u8) -> bool {
@@ -188,11 +209,10 @@ const fn get_range(from: u64, to: u64) -> Message<Net> {
 }
 
 fn offer(topmost: u64, hashes: &[u8]) -> Message<Net> {
-    let hashes = hashes.to_vec();
     Message::Offer {
         topmost,
-        hashes,
-        fingerprints: Vec::new(),
+        hashes: hashes.to_vec(),
+        fingerprints: vec![VALID_FINGERPRINT; hashes.len()],
     }
 }
 
@@ -242,7 +262,7 @@ fn sealed(outputs: &[Output<Net>]) -> Vec<String> {
 
 #[test]
 fn node_fetches_cursors_then_requests_ranges() {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     assert_eq!(rig.change(2, &[1]), [open(1, Purpose::Fetch)]);
     assert_eq!(rig.change(2, &[1]), [], "the fetch is under way");
     let (fetch, _) = rig.opened(1, Purpose::Fetch);
@@ -263,7 +283,7 @@ fn node_fetches_cursors_then_requests_ranges() {
 
 #[test]
 fn page_is_stored_then_sealed_before_the_next_request() {
-    let (mut rig, stream) = Rig::pulling(CORRECT);
+    let (mut rig, stream) = Rig::pulling();
     let outputs = rig.message(stream, offer(2, &[0x21, 0x22]));
     assert_eq!(outputs, [send(stream, want(0b11))]);
     assert_eq!(rig.message(stream, delivery(0x22)), []);
@@ -308,7 +328,7 @@ fn page_is_stored_then_sealed_before_the_next_request() {
 
 #[test]
 fn a_rejected_chunk_is_listed_and_the_page_sealed() {
-    let (mut rig, stream) = Rig::pulling(CORRECT);
+    let (mut rig, stream) = Rig::pulling();
     rig.message(stream, offer(3, &[0x28]));
     let outputs = rig.message(stream, delivery(0x28));
     let Some(Output::Exchanged(exchanged)) = outputs.last() else {
@@ -324,7 +344,7 @@ fn a_rejected_chunk_is_listed_and_the_page_sealed() {
 
 #[test]
 fn a_put_is_durable_before_it_is_offered() {
-    let (mut rig, stream) = Rig::waiting(CORRECT);
+    let (mut rig, stream) = Rig::waiting();
     assert_eq!(rig.state.node().expects(&stream), Some(Kind::Want));
     let outputs = rig.put(0x21);
     assert_eq!(outputs[..2], [written(Mode::Upload, &[0x21]), Output::Sync]);
@@ -344,7 +364,7 @@ fn a_put_is_durable_before_it_is_offered() {
 
 #[test]
 fn idle_timer_offers_a_partial_page() {
-    let (mut rig, stream) = Rig::waiting(CORRECT);
+    let (mut rig, stream) = Rig::waiting();
     assert_eq!(rig.step(Input::Idle { stream }), []);
     rig.put(0x21);
     rig.step(Input::Delete { address: 0x21 });
@@ -361,7 +381,7 @@ fn idle_timer_offers_a_partial_page() {
 
 #[test]
 fn early_want_is_answered_after_the_offer() {
-    let (mut rig, stream) = Rig::waiting(CORRECT);
+    let (mut rig, stream) = Rig::waiting();
     assert_eq!(rig.message(stream, want(0b11)), []);
     assert_eq!(rig.state.node().expects(&stream), None);
     assert_eq!(rig.ended(stream, Reason::Eof), [], "it has all it needs");
@@ -374,7 +394,7 @@ fn early_want_is_answered_after_the_offer() {
 
 #[test]
 fn pulled_chunks_are_synced_then_offered_to_waiting_handlers() {
-    let (mut rig, waiter) = Rig::waiting(CORRECT);
+    let (mut rig, waiter) = Rig::waiting();
     rig.change(2, &[3]);
     rig.cursor(3, 2);
     let (stream, _) = rig.opened(3, hist(1, 2));
@@ -396,7 +416,7 @@ fn broken_stream_stores_its_partial_page_unsealed() {
         Reason::Reset,
         Reason::Malformed,
     ] {
-        let (mut rig, stream) = Rig::delivering(CORRECT);
+        let (mut rig, stream) = Rig::delivering();
         let addresses = vec![0x22];
         let mut expected = vec![
             written(Mode::Sync, &[0x22]),
@@ -427,7 +447,7 @@ fn broken_stream_stores_its_partial_page_unsealed() {
 
 #[test]
 fn a_fatal_error_stores_nothing_and_is_cancelled() {
-    let (mut rig, stream) = Rig::delivering(CORRECT);
+    let (mut rig, stream) = Rig::delivering();
     let failure = Failure::Exchange(ExchangeError::UnsolicitedChunk);
     let expected = [
         Output::Reset { stream },
@@ -440,12 +460,12 @@ fn a_fatal_error_stores_nothing_and_is_cancelled() {
 
 #[test]
 fn a_message_that_is_not_expected_ends_its_stream() {
-    let (mut rig, stream) = Rig::delivering(CORRECT);
+    let (mut rig, stream) = Rig::delivering();
     let outputs = rig.message(stream, offer(3, &[]));
     let failure = Failure::Broken(Reason::Malformed);
     assert!(outputs.contains(&exchanged(hist(1, 3), &[0x22], Err(failure))));
 
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     for protocol in [Protocol::Pullsync, Protocol::Cursors, Protocol::Cancel] {
         let stream = rig.accepted(protocol);
         let outputs = rig.message(stream, want(0));
@@ -464,7 +484,7 @@ fn a_message_that_is_not_expected_ends_its_stream() {
 
 #[test]
 fn invalid_request_resets_the_handler_stream() {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     rig.put(0x21);
     for (bin, from, to) in [(32, 1, 2), (2, 3, 2), (2, 0, 0)] {
         let stream = rig.accepted(Protocol::Pullsync);
@@ -483,7 +503,7 @@ fn invalid_request_resets_the_handler_stream() {
 
 #[test]
 fn a_failing_scan_resets_the_handler_that_waits() {
-    let (mut rig, stream) = Rig::waiting(CORRECT);
+    let (mut rig, stream) = Rig::waiting();
     rig.state.fail_next(Failing::Scan);
     assert_eq!(rig.put(0x21).last(), Some(&Output::Reset { stream }));
 }
@@ -497,7 +517,7 @@ fn step_unreadable(rig: &Rig, input: Input<Net>) -> (Outputs, Option<WorkerState
 
 #[test]
 fn worker_fails_if_its_range_cannot_be_sealed() {
-    let (rig, stream) = Rig::pulling(CORRECT);
+    let (rig, stream) = Rig::pulling();
     let message = offer(3, &[]);
     let failure = Failure::Seal(SealError::Store(StoreError::Failed("unreadable".into())));
     let outputs = vec![
@@ -511,31 +531,8 @@ fn worker_fails_if_its_range_cannot_be_sealed() {
 }
 
 #[test]
-fn worker_fails_if_its_exchange_cannot_begin() {
-    let sealing = Sealing::ReadEarly;
-    let (rig, stream) = (Rig::knowing(3, Strategies { sealing, ..CORRECT }), (0, 9));
-    let opened = Input::Opened {
-        peer: 1,
-        purpose: hist(1, 3),
-        stream,
-        ruid: 7,
-    };
-    let failure = Failure::Exchange(ExchangeError::Store(StoreError::Failed(
-        "unreadable".into(),
-    )));
-    let outputs = vec![
-        Output::Reset { stream },
-        exchanged(hist(1, 3), &[], Err(failure)),
-    ];
-    assert_eq!(
-        step_unreadable(&rig, opened),
-        (outputs, Some(WorkerState::Failed))
-    );
-}
-
-#[test]
 fn disconnection_ends_the_fetches_and_workers_that_wait_for_a_stream() {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     rig.change(2, &[1]);
     rig.step(Input::Disconnected { peer: 1 });
     assert_eq!(rig.change(2, &[1]), [open(1, Purpose::Fetch)]);
@@ -546,10 +543,10 @@ fn disconnection_ends_the_fetches_and_workers_that_wait_for_a_stream() {
 
 #[test]
 fn range_whose_chunks_are_all_gone_gets_an_empty_offer() {
-    let mut disk = Disk::new(0, CORRECT);
+    let mut disk = Disk::of(0);
     disk.put(Mode::Upload, &[chunk(0x21)]).unwrap();
     disk.delete(&0x21).unwrap();
-    let mut rig = Rig::on(disk, CORRECT);
+    let mut rig = Rig::on(disk);
     let stream = rig.accepted(Protocol::Pullsync);
     rig.message(stream, Message::Ruid { ruid: 7 });
     assert_eq!(
@@ -560,7 +557,7 @@ fn range_whose_chunks_are_all_gone_gets_an_empty_offer() {
 
 #[test]
 fn request_that_finds_part_of_a_page_arms_the_idle_timer() {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     rig.put(0x21);
     let stream = rig.accepted(Protocol::Pullsync);
     rig.message(stream, Message::Ruid { ruid: 7 });
@@ -577,7 +574,7 @@ fn waiting_handler_survives_only_eof_after_its_want() {
         (true, Reason::Reset, false),
         (false, Reason::Eof, false),
     ] {
-        let (mut rig, stream) = Rig::waiting(CORRECT);
+        let (mut rig, stream) = Rig::waiting();
         if has_want {
             rig.message(stream, want(1));
         }
@@ -589,7 +586,7 @@ fn waiting_handler_survives_only_eof_after_its_want() {
 
 #[test]
 fn finished_streams_and_consumed_cancels_leave_no_state() {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     let before = rig.state.clone();
     let cursors = rig.accepted(Protocol::Cursors);
     rig.message(cursors, Message::Syn);
@@ -602,7 +599,7 @@ fn finished_streams_and_consumed_cancels_leave_no_state() {
 
 #[test]
 fn cancel_ends_a_handler_in_either_arrival_order() {
-    let (mut rig, stream) = Rig::waiting(CORRECT);
+    let (mut rig, stream) = Rig::waiting();
     let cancel = rig.accepted(Protocol::Cancel);
     let expected = [Output::Reset { stream }, Output::Finish { stream: cancel }];
     assert_eq!(rig.message(cancel, Message::Cancel { ruid: 7 }), expected);
@@ -618,7 +615,7 @@ fn cancel_ends_a_handler_in_either_arrival_order() {
 
 #[test]
 fn a_handler_is_replaced_by_another_with_its_ruid() {
-    let (mut rig, stream) = Rig::waiting(CORRECT);
+    let (mut rig, stream) = Rig::waiting();
     let other = rig.accepted(Protocol::Pullsync);
     let outputs = rig.message(other, Message::Ruid { ruid: 7 });
     assert_eq!(outputs, [Output::Reset { stream }]);
@@ -627,7 +624,7 @@ fn a_handler_is_replaced_by_another_with_its_ruid() {
 
 #[test]
 fn stopped_worker_stores_its_partial_page_and_is_not_restarted() {
-    let (mut rig, stream) = Rig::delivering(CORRECT);
+    let (mut rig, stream) = Rig::delivering();
     let outputs = rig.change(3, &[1]);
     let stopped = exchanged(hist(1, 3), &[0x22], Err(Failure::Stopped));
     assert_eq!(
@@ -645,7 +642,7 @@ fn stopped_worker_stores_its_partial_page_and_is_not_restarted() {
 
 #[test]
 fn dropping_a_peer_cancels_its_cursor_fetch() {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     rig.change(2, &[1]);
     let (stream, _) = rig.opened(1, Purpose::Fetch);
     assert_eq!(rig.change(2, &[]), [Output::Reset { stream }]);
@@ -657,7 +654,7 @@ fn dropping_a_peer_cancels_its_cursor_fetch() {
 
 #[test]
 fn failed_fetch_is_retried_at_the_next_change() {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     let again = |rig: &mut Rig| {
         assert!(rig.state.node().has_retries());
         assert_eq!(rig.change(2, &[1]), [open(1, Purpose::Fetch)]);
@@ -680,7 +677,7 @@ fn failed_fetch_is_retried_at_the_next_change() {
 
 #[test]
 fn node_sends_nothing_to_a_disconnected_peer() {
-    let (mut rig, stream) = Rig::delivering(CORRECT);
+    let (mut rig, stream) = Rig::delivering();
     let waiter = rig.accepted(Protocol::Pullsync);
     rig.message(waiter, Message::Ruid { ruid: 4 });
     rig.message(waiter, get_range(1, MAX));
@@ -711,7 +708,7 @@ fn node_sends_nothing_to_a_disconnected_peer() {
 
 #[test]
 fn closed_node_serves_only_cursors() {
-    let (mut rig, stream) = Rig::delivering(CORRECT);
+    let (mut rig, stream) = Rig::delivering();
     let waiter = rig.accepted(Protocol::Pullsync);
     rig.message(waiter, Message::Ruid { ruid: 4 });
     let outputs = rig.step(Input::Close);
@@ -739,7 +736,7 @@ fn closed_node_serves_only_cursors() {
 
 #[test]
 fn a_fetch_of_cursors_ends_when_the_node_closes() {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     rig.change(2, &[1]);
     let (stream, _) = rig.opened(1, Purpose::Fetch);
     assert_eq!(rig.step(Input::Close), [Output::Reset { stream }]);
@@ -749,20 +746,12 @@ fn a_fetch_of_cursors_ends_when_the_node_closes() {
 /// Covers defect D18 of the specification.
 #[test]
 fn failed_put_is_the_exchange_error() {
-    for put_error in [PutError::Reported, PutError::Hidden] {
-        let (mut rig, stream) = Rig::delivering(Strategies {
-            put_error,
-            ..CORRECT
-        });
-        rig.state.fail_next(Failing::Put);
-        let failure = match put_error {
-            PutError::Reported => store_failed(),
-            PutError::Hidden => Failure::Broken(Reason::Reset),
-        };
-        let expected = [exchanged(hist(1, 3), &[], Err(failure)), canceled()];
-        assert_eq!(rig.ended(stream, Reason::Reset), expected);
-    }
-    let (mut rig, stream) = Rig::delivering(CORRECT);
+    let (mut rig, stream) = Rig::delivering();
+    rig.state.fail_next(Failing::Put);
+    let expected = [exchanged(hist(1, 3), &[], Err(store_failed())), canceled()];
+    assert_eq!(rig.ended(stream, Reason::Reset), expected);
+
+    let (mut rig, stream) = Rig::delivering();
     rig.message(stream, delivery(0x21));
     rig.state.fail_next(Failing::Put);
     let outputs = rig.message(stream, delivery(0x23));
@@ -773,220 +762,128 @@ fn failed_put_is_the_exchange_error() {
 /// Covers defect D19 of the specification.
 #[test]
 fn hook_is_called_only_for_stored_chunks() {
-    for hook in [Hook::AfterPut, Hook::BeforePut] {
-        let (mut rig, stream) = Rig::pulling(Strategies { hook, ..CORRECT });
-        rig.message(stream, offer(3, &[0x21, 0x22]));
-        let early = rig.message(stream, delivery(0x21));
-        let addresses = vec![0x21];
-        match hook {
-            Hook::AfterPut => assert_eq!(early, []),
-            Hook::BeforePut => assert_eq!(early, [Output::Received { addresses }]),
-        }
-        let outputs = rig.message(stream, delivery(0x25));
-        let called = outputs
-            .iter()
-            .any(|output| matches!(output, Output::Received { .. }));
-        assert!(!called && !rig.has(0x21), "the page is discarded");
-    }
+    let (mut rig, stream) = Rig::pulling();
+    rig.message(stream, offer(3, &[0x21, 0x22]));
+    assert_eq!(rig.message(stream, delivery(0x21)), []);
+    let outputs = rig.message(stream, delivery(0x25));
+    let called = outputs
+        .iter()
+        .any(|output| matches!(output, Output::Received { .. }));
+    assert!(!called && !rig.has(0x21), "the page is discarded");
 }
 
 /// Covers defect D27 of the specification.
 #[test]
 fn a_cancel_has_its_own_deadline() {
-    for cancel_deadline in [CancelDeadline::Own, CancelDeadline::OfExchange] {
-        let how = Strategies {
-            cancel_deadline,
-            ..CORRECT
-        };
-        let own = cancel_deadline == CancelDeadline::Own;
-        for (reason, cancels) in [
-            (Reason::Timeout, own),
-            (Reason::Canceled, own),
-            (Reason::Eof, true),
-            (Reason::Reset, true),
-        ] {
-            let (mut rig, stream) = Rig::pulling(how);
-            let outputs = rig.ended(stream, reason);
-            assert_eq!(outputs.contains(&canceled()), cancels, "{reason:?}");
-        }
-        let (mut rig, _) = Rig::pulling(how);
-        assert_eq!(rig.change(3, &[1]).contains(&canceled()), own);
+    for reason in [
+        Reason::Timeout,
+        Reason::Canceled,
+        Reason::Eof,
+        Reason::Reset,
+    ] {
+        let (mut rig, stream) = Rig::pulling();
+        let outputs = rig.ended(stream, reason);
+        assert!(outputs.contains(&canceled()), "{reason:?}");
     }
+    let (mut rig, _) = Rig::pulling();
+    assert!(rig.change(3, &[1]).contains(&canceled()));
 }
 
 /// Covers defect D28 of the specification.
 #[test]
-fn unopened_stream_is_cancelled_only_under_the_defect() {
-    for unopened in [Unopened::NothingCanceled, Unopened::ZeroCanceled] {
-        let mut rig = Rig::knowing(
-            3,
-            Strategies {
-                unopened,
-                ..CORRECT
-            },
-        );
-        let (peer, purpose) = (1, hist(1, 3));
-        let expected = match unopened {
-            Unopened::NothingCanceled => vec![],
-            Unopened::ZeroCanceled => vec![open(1, Purpose::Cancel { ruid: 0 })],
-        };
-        assert_eq!(rig.step(Input::Unopened { peer, purpose }), expected);
+fn unopened_stream_is_not_cancelled() {
+    let mut rig = Rig::knowing(3);
+    let (peer, purpose) = (1, hist(1, 3));
+    for _ in 0..2 {
+        assert_eq!(rig.step(Input::Unopened { peer, purpose }), []);
         assert!(rig.state.node().has_retries());
-        assert_eq!(
-            rig.step(Input::Unopened { peer, purpose }),
-            [],
-            "it is known"
-        );
     }
 }
 
 /// Covers defect D33 of the specification.
 #[test]
 fn a_second_close_is_harmless() {
-    for second_close in [SecondClose::Harmless, SecondClose::Fatal] {
-        let mut rig = Rig::new(Strategies {
-            second_close,
-            ..CORRECT
-        });
-        rig.step(Input::Close);
-        assert!(!rig.state.node().halted());
-        assert_eq!(rig.step(Input::Close), []);
-        let fatal = second_close == SecondClose::Fatal;
-        assert_eq!(rig.state.node().halted(), fatal);
-        assert_eq!(rig.put(0x21).is_empty(), fatal);
-    }
+    let mut rig = Rig::new();
+    rig.step(Input::Close);
+    let closed = rig.state.clone();
+    assert_eq!(rig.step(Input::Close), []);
+    assert_eq!(rig.state, closed);
 }
 
 /// Covers defect D35 of the specification.
 #[test]
 fn seals_of_both_workers_survive() {
-    for (sealing, both) in [
-        (Sealing::OneStep, "1;1,3;5,8"),
-        (Sealing::ReadEarly, "1;1,3"),
-    ] {
-        let mut rig = Rig::new(Strategies { sealing, ..CORRECT });
-        rig.seals(1, 1);
-        rig.change(2, &[1]);
-        rig.cursor(1, 4);
-        let (hist, _) = rig.opened(1, hist(2, 4));
-        let (live, _) = rig.opened(1, live(5));
-        rig.message(live, offer(8, &[]));
-        let outputs = rig.message(hist, offer(3, &[]));
-        assert_eq!(sealed(&outputs), [both], "{sealing:?}");
-    }
+    let mut rig = Rig::new();
+    rig.seals(1, 1);
+    rig.change(2, &[1]);
+    rig.cursor(1, 4);
+    let (hist, _) = rig.opened(1, hist(2, 4));
+    let (live, _) = rig.opened(1, live(5));
+    rig.message(live, offer(8, &[]));
+    let outputs = rig.message(hist, offer(3, &[]));
+    assert_eq!(sealed(&outputs), ["1;1,3;5,8"]);
 }
 
 /// Covers defect D39 of the specification.
 #[test]
 fn a_silent_peer_does_not_stall_the_fetches_of_others() {
     let fetch = |peer| open(peer, Purpose::Fetch);
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     assert_eq!(rig.change(2, &[1, 3]), [fetch(1), fetch(3)]);
-
-    let fetching = Fetching::OneByOne;
-    let mut rig = Rig::new(Strategies {
-        fetching,
-        ..CORRECT
-    });
-    assert_eq!(rig.change(2, &[1, 3]), [fetch(1)]);
-    let (stream, _) = rig.opened(1, Purpose::Fetch);
-    assert_eq!(rig.change(2, &[1, 3]), [], "the first is still waited for");
-    let outputs = rig.ended(stream, Reason::Timeout);
-    assert_eq!(outputs, [Output::Reset { stream }, fetch(3)]);
-
-    let endings: [fn(&mut Rig) -> Outputs; 3] = [
-        |rig| rig.cursor(1, 0),
-        |rig| rig.step(Input::Disconnected { peer: 1 }),
-        |rig| {
-            rig.step(Input::Unopened {
-                peer: 1,
-                purpose: Purpose::Fetch,
-            })
-        },
-    ];
-    for end in endings {
-        let mut rig = Rig::new(Strategies {
-            fetching,
-            ..CORRECT
-        });
-        rig.change(2, &[1, 3]);
-        assert_eq!(end(&mut rig).last(), Some(&fetch(3)));
-    }
 }
 
 /// Covers defect D41 of the specification.
 #[test]
 fn eviction_deletes_the_covering_interval_sets() {
-    for eviction in [Eviction::Reset, Eviction::Kept] {
-        let mut rig = Rig::new(Strategies {
-            eviction,
-            ..CORRECT
-        });
-        let (mode, chunks) = (Mode::Sync, vec![chunk(0x21)]);
-        rig.step(Input::Put { mode, chunks });
-        rig.put(0x22);
-        rig.seals(1, 3);
-        rig.change(2, &[1]);
-        assert_eq!(rig.cursor(1, 3)[1..], [open(1, live(4))]);
-        let (stream, _) = rig.opened(1, live(4));
-        let addresses = vec![0x21, 0x22];
-        let outputs = rig.step(Input::Evict { addresses });
-        let deleted = Output::Write(Write::Delete { address: 0x21 });
-        let expected = match eviction {
-            Eviction::Reset => vec![
-                Output::Write(Write::RemoveIntervals { peer: 1, bin: 2 }),
-                Output::Sync,
-                Output::Reset { stream },
-                exchanged(live(4), &[], Err(Failure::Stopped)),
-                canceled(),
-                deleted,
-                Output::Sync,
-                Output::Evicted(Ok(vec![0x22])),
-                open(1, hist(1, 3)),
-                open(1, live(4)),
-            ],
-            Eviction::Kept => vec![deleted, Output::Sync, Output::Evicted(Ok(vec![0x22]))],
-        };
-        assert_eq!(outputs, expected);
-    }
+    let mut rig = Rig::new();
+    let (mode, chunks) = (Mode::Sync, vec![chunk(0x21)]);
+    rig.step(Input::Put { mode, chunks });
+    rig.put(0x22);
+    rig.seals(1, 3);
+    rig.change(2, &[1]);
+    assert_eq!(rig.cursor(1, 3)[1..], [open(1, live(4))]);
+    let (stream, _) = rig.opened(1, live(4));
+    let addresses = vec![0x21, 0x22];
+    let outputs = rig.step(Input::Evict { addresses });
+    let deleted = Output::Write(Write::Delete { address: 0x21 });
+    let expected = [
+        Output::Write(Write::RemoveIntervals { peer: 1, bin: 2 }),
+        Output::Sync,
+        Output::Reset { stream },
+        exchanged(live(4), &[], Err(Failure::Stopped)),
+        canceled(),
+        deleted,
+        Output::Sync,
+        Output::Evicted(Ok(vec![0x22])),
+        open(1, hist(1, 3)),
+        open(1, live(4)),
+    ];
+    assert_eq!(outputs, expected);
 }
 
 /// Covers defect D41 of the specification.
 #[test]
 fn a_smaller_depth_deletes_the_sets_of_lower_bins() {
-    for (eviction, left) in [(Eviction::Reset, None), (Eviction::Kept, Some("1;1,3"))] {
-        let mut rig = Rig::new(Strategies {
-            eviction,
-            ..CORRECT
-        });
-        rig.seals(1, 3);
-        rig.change(3, &[1]);
-        rig.change(3, &[]);
-        assert_eq!(rig.set().as_deref(), Some("1;1,3"));
-        rig.change(2, &[]);
-        assert_eq!(rig.set().as_deref(), left);
-    }
+    let mut rig = Rig::new();
+    rig.seals(1, 3);
+    rig.change(3, &[1]);
+    rig.change(3, &[]);
+    assert_eq!(rig.set().as_deref(), Some("1;1,3"));
+    rig.change(2, &[]);
+    assert_eq!(rig.set(), None);
 }
 
 /// Covers defect D43 of the specification.
 #[test]
 fn partial_page_is_not_sealed() {
-    for (partial, seals) in [
-        (Partial::Unsealed, vec![]),
-        (Partial::Sealed, vec!["1;1,3"]),
-    ] {
-        let (mut rig, stream) = Rig::delivering(Strategies { partial, ..CORRECT });
-        let outputs = rig.ended(stream, Reason::Eof);
-        assert_eq!(
-            (sealed(&outputs), rig.has(0x22)),
-            (seals.iter().map(ToString::to_string).collect(), true)
-        );
-    }
+    let (mut rig, stream) = Rig::delivering();
+    rig.ended(stream, Reason::Eof);
+    assert_eq!((rig.set(), rig.has(0x22)), (None, true));
 }
 
 /// Returns a node whose hist worker has requested 1..=5 from peer 1, while peer 3 is delivering the chunk 0x21.
 fn awaiting_another_peer() -> (Rig, Stream) {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     rig.change(2, &[1, 3]);
     rig.cursor(3, 1);
     let (slow, _) = rig.opened(3, hist(1, 1));
@@ -1047,7 +944,7 @@ fn postponed_live_page_delays_neither_worker() {
 
 #[test]
 fn eviction_keeps_received_chunks_except_evicted_ones() {
-    let (mut rig, _) = Rig::delivering(CORRECT);
+    let (mut rig, _) = Rig::delivering();
     rig.message((0, 2), delivery(0x21));
     let addresses = vec![0x21];
     rig.step(Input::Evict { addresses });
@@ -1110,7 +1007,7 @@ impl Storage<Net> for UnreadableSets {
 
 #[test]
 fn finished_worker_is_retried_after_a_read_fails_during_an_eviction() {
-    let mut rig = Rig::new(CORRECT);
+    let mut rig = Rig::new();
     rig.seals(1, 3);
     rig.change(2, &[1]);
     rig.cursor(1, 3);

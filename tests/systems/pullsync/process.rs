@@ -6,8 +6,6 @@ use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::process::{Connection, Input, Opening, Options, Output};
 use concord_systems::pullsync::{self, Disk, Message, Process, Settings, Small, Storage as _};
 
-use crate::small::CORRECT;
-
 type Net = Small<2>;
 
 const PEER: u8 = 1;
@@ -26,7 +24,6 @@ impl Rig {
             max_page: 2,
             pending_cancels: 1,
             verifier: (),
-            strategies: CORRECT,
         };
         let mut disk = Disk::of(0);
         let started = Process::start(&mut disk, settings, NonZeroU64::MAX, Options::default());

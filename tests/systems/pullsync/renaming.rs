@@ -10,13 +10,12 @@ use concord_systems::pullsync::puller::{Range, Worker};
 use concord_systems::pullsync::space::Delivery;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{
-    Chunk, Disk, Input, Message, Mode, Neighbour, Output, Settings, SmallData, Space, State,
-    Strategies, Write,
+    Chunk, Disk, Input, Message, Mode, Neighbour, Output, Settings, SmallData, Space, State, Write,
 };
 use proptest::prelude::*;
 use serde::Serialize;
 
-use super::network::{Net, Stream, chunk, settings};
+use super::node::{Net, Stream, chunk, settings};
 
 /// A space whose ids are those of [`Net`], spread over a wider range.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
@@ -66,6 +65,21 @@ impl Space for Wide {
 
     fn is_stamped((): &(), _: &[u64; 2], stamp: &[bool; 2]) -> bool {
         stamp[0]
+    }
+
+    fn split_stamp(_: &[bool; 2]) -> Option<(&[u8], &[u8])> {
+        None
+    }
+
+    fn data_bytes(data: &(u64, bool)) -> &[u8] {
+        match data.1 {
+            true => Net::data_bytes(&SmallData::Valid),
+            false => Net::data_bytes(&SmallData::Invalid),
+        }
+    }
+
+    fn digest(parts: &[&[u8]]) -> u64 {
+        Net::digest(parts)
     }
 }
 
@@ -310,19 +324,18 @@ struct Twins {
 }
 
 impl Twins {
-    fn new(how: Strategies) -> Self {
-        let one = settings(0, how);
+    fn new() -> Self {
+        let one = settings(0);
         let other = Settings {
             overlay: peer_of(0),
             bins: one.bins,
             max_page: one.max_page,
             pending_cancels: one.pending_cancels,
             verifier: (),
-            strategies: how,
         };
         Self {
-            one: State::new(one, Disk::new(0, how)),
-            other: State::new(other.into(), Disk::new(peer_of(0), how)),
+            one: State::new(one, Disk::of(0)),
+            other: State::new(other.into(), Disk::of(peer_of(0))),
             opens: Vec::new(),
             streams: Vec::new(),
         }
@@ -440,9 +453,8 @@ proptest! {
     #![proptest_config(cases(200))]
 
     #[test]
-    fn renaming_commutes_with_step(draws in prop::collection::vec(draw(), 1..80), faulty: bool) {
-        let how = if faulty { Strategies::UPSTREAM } else { Strategies::CORRECT };
-        let mut twins = Twins::new(how);
+    fn renaming_commutes_with_step(draws in prop::collection::vec(draw(), 1..80)) {
+        let mut twins = Twins::new();
         for draw in &draws {
             if let Some(input) = twins.input(draw) {
                 twins.step(input)?;

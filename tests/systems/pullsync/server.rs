@@ -15,7 +15,7 @@ use concord_systems::pullsync::{Chunk, IntervalSet};
 use concord_systems::pullsync::{Disk, Mode, Small, Space, Storage, StoreError};
 use proptest::prelude::*;
 
-use crate::small::{CORRECT, chunk, holding, timer};
+use crate::small::{chunk, holding, timer};
 
 /// A handler is named by its stream.
 type Name = (u8, u32);
@@ -25,7 +25,7 @@ const B: Name = (7, 2);
 const C: Name = (8, 1);
 
 fn server() -> Server<Small> {
-    Server::new(2, 2, CORRECT)
+    Server::new(2, 2)
 }
 
 const OPENED: Opened<Small> = Opened {
@@ -72,7 +72,7 @@ fn busy(disk: &Disk<Small>) -> Server<Small> {
 }
 
 fn two() -> Disk<Small> {
-    holding(&[0x11, 0x12], CORRECT)
+    holding(&[0x11, 0x12])
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn a_handler_offers_delivers_and_unregisters() {
 
 #[test]
 fn offer_is_limited_to_the_page_size() {
-    let disk = holding(&[0x11, 0x12, 0x13], CORRECT);
+    let disk = holding(&[0x11, 0x12, 0x13]);
     let mut server = server();
     server.open(A, 7, 5).unwrap();
     assert_eq!(
@@ -170,8 +170,8 @@ fn bad_arguments_finish_the_handler() {
 
 #[test]
 fn a_vector_that_is_too_short_finishes_the_handler() {
-    let disk = holding(&[1, 2, 3, 4, 5, 6, 7, 8, 9], CORRECT);
-    let mut server = Server::new(9, 2, CORRECT);
+    let disk = holding(&[1, 2, 3, 4, 5, 6, 7, 8, 9]);
+    let mut server = Server::new(9, 2);
     server.open(A, 7, 5).unwrap();
     server.range(&disk, A, (0, 1, 9), Timer::Pending).unwrap();
     let ending = server.want(&disk, A, &[0xff]);
@@ -183,14 +183,14 @@ fn a_vector_that_is_too_short_finishes_the_handler() {
 
 #[test]
 fn surplus_bits_are_ignored() {
-    let ending = process_want(&two(), &[0x11, 0x12], &[0xfe, 0xff, 0xff], &CORRECT);
+    let ending = process_want(&two(), &[0x11, 0x12], &[0xfe, 0xff, 0xff]);
     assert_eq!(ending.unwrap().deliveries, [chunk(0x12)]);
 }
 
 #[test]
 fn a_want_for_no_hashes_is_refused() {
     for bits in [&[][..], &[0]] {
-        let ending = process_want(&two(), &[], bits, &CORRECT);
+        let ending = process_want(&two(), &[], bits);
         assert!(matches!(ending, Err(HandlerError::InvalidLength(_))));
     }
 }
@@ -200,7 +200,7 @@ fn chunks_deleted_since_the_offer_are_reported_missing() {
     let mut disk = two();
     disk.put(Mode::Cache, &[chunk(0x13)]).unwrap();
     disk.delete(&0x11).unwrap();
-    let ending = process_want(&disk, &[0x11, 0x13, 0x12], &[0b111], &CORRECT);
+    let ending = process_want(&disk, &[0x11, 0x13, 0x12], &[0b111]);
     let expected = Ending {
         deliveries: vec![chunk(0x13), chunk(0x12)],
         missing: vec![0x11],
@@ -408,7 +408,7 @@ fn oldest_pending_cancel_is_evicted() {
 
 #[test]
 fn zero_capacity_keeps_no_pending_cancels() {
-    let mut server: Server<Small> = Server::new(2, 0, CORRECT);
+    let mut server: Server<Small> = Server::new(2, 0);
     assert!(!server.cancel(7, 1).pending);
     assert!(server.pending(&7).is_empty());
     assert_eq!(server.open(A, 7, 1), Ok(OPENED));
@@ -535,8 +535,8 @@ const LIMIT: usize = 2;
 impl Watched {
     fn new() -> Self {
         Self {
-            server: Server::new(2, LIMIT, CORRECT),
-            disk: Disk::new(1, CORRECT),
+            server: Server::new(2, LIMIT),
+            disk: Disk::of(1),
             opened: Vec::new(),
             pending: BTreeMap::new(),
         }

@@ -11,7 +11,6 @@ use common::soak;
 use concord_systems::pullsync::error::Reason;
 use concord_systems::pullsync::message::Protocol;
 use concord_systems::pullsync::shell::{self, Action, Event};
-use concord_systems::pullsync::strategy;
 use concord_systems::pullsync::{Message, Mode, Storage};
 
 use crate::small_streams::{
@@ -20,8 +19,6 @@ use crate::small_streams::{
 };
 use crate::tasks::finish;
 
-const CORE: strategy::Strategies = strategy::Strategies::CORRECT;
-const SHELL: shell::Strategies = shell::Strategies::CORRECT;
 const PEERS: u8 = 4;
 const CHUNKS: u8 = 15;
 
@@ -49,7 +46,7 @@ fn serve(
 #[test]
 fn every_cancelled_handler_terminates() {
     let rounds = u32::try_from(soak(60, 100)).expect("fewer than may be pending");
-    let (shell, driver) = node(2, 0, CORE, SHELL);
+    let (shell, driver) = node(2, 0);
     drop(driver);
     thread::scope(|scope| {
         for peer in 1..=PEERS {
@@ -81,7 +78,7 @@ fn every_cancelled_handler_terminates() {
 
 #[test]
 fn close_ends_all_routines_and_rejects_new_ones() {
-    let (shell, mut driver) = node(1, 0, CORE, SHELL);
+    let (shell, mut driver) = node(1, 0);
     let each = u32::try_from(soak(8, 100)).expect("not many");
     thread::scope(|scope| {
         for peer in 1..=PEERS {
@@ -132,7 +129,7 @@ fn close_ends_all_routines_and_rejects_new_ones() {
 /// The stream's writer is done, and its reader only waits for the peer to close.
 #[test]
 fn shutdown_stops_the_reader_of_a_finished_stream() {
-    let (shell, _driver) = node(1, 0, CORE, SHELL);
+    let (shell, _driver) = node(1, 0);
     let stream = shell.accepted(1, (1, 0), Protocol::Cursors);
     let (mut reader, mut writer) = stream.expect("the node is open");
     assert_eq!(give(&mut reader, Message::Syn), Ok(()));
@@ -201,8 +198,8 @@ fn drive(
 #[test]
 fn puller_receives_chunks_added_concurrently() {
     const SERVER: u8 = 1;
-    let (server, _) = node(2, 5, CORE, SHELL);
-    let (puller, driver) = node(2, 0, CORE, SHELL);
+    let (server, _) = node(2, 5);
+    let (puller, driver) = node(2, 0);
     let (server, puller) = (Arc::new(server), Arc::new(puller));
     let streams = AtomicU32::new(0);
     thread::scope(|scope| {

@@ -2,12 +2,8 @@
 
 use concord_systems::pullsync::space::Delivery;
 use concord_systems::pullsync::store::Timer;
-use concord_systems::pullsync::{
-    Chunk, Disk, Mode, Small, SmallData, Storage as _, StoreError, Strategies,
-};
+use concord_systems::pullsync::{Chunk, Disk, Mode, Small, SmallData, Storage as _, StoreError};
 use proptest::prelude::*;
-
-pub(crate) const CORRECT: Strategies = Strategies::CORRECT;
 
 pub(crate) fn chunk(address: u8) -> Chunk<Small> {
     Chunk {
@@ -52,8 +48,8 @@ pub(crate) fn lacks<A>(_: &A) -> Result<bool, StoreError> {
 }
 
 /// A disk to which chunks were uploaded, one after the other.
-pub(crate) fn holding(addresses: &[u8], how: Strategies) -> Disk<Small> {
-    let mut disk = Disk::new(1, how);
+pub(crate) fn holding(addresses: &[u8]) -> Disk<Small> {
+    let mut disk = Disk::of(1);
     for address in addresses {
         disk.put(Mode::Upload, &[chunk(*address)]).unwrap();
     }

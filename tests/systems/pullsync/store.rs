@@ -10,15 +10,14 @@ use concord_systems::pullsync::limits::{BINS, MAX};
 use concord_systems::pullsync::store::{
     Failing, Page, Placed, Recording, Timer, collect, interval_key,
 };
-use concord_systems::pullsync::strategy::Restamped;
 use concord_systems::pullsync::{
     Address, Chunk, Disk, IntervalSet, Mode, Real, Small, SmallData, Storage, StoreError,
-    Strategies, chunk as bmt,
+    chunk as bmt,
 };
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use crate::small::{CORRECT, chunk, holding, invalid, timer, unstamped};
+use crate::small::{chunk, holding, invalid, timer, unstamped};
 
 fn new_in(bin: u8, bin_id: u64) -> Placed {
     Placed {
@@ -45,7 +44,7 @@ fn cursors(disk: &Disk<Small>) -> Vec<u64> {
 
 #[test]
 fn the_numbers_of_each_bin_are_dense_from_1() {
-    let mut disk = Disk::new(1, CORRECT);
+    let mut disk = Disk::of(1);
     let chunks = [0x21, 0x11, 0x22, 0x12].map(chunk);
     let placed = disk.put(Mode::Upload, &chunks).unwrap();
     assert_eq!(
@@ -63,7 +62,7 @@ fn the_numbers_of_each_bin_are_dense_from_1() {
 
 #[test]
 fn an_indexed_chunk_keeps_number_data_and_stamp() {
-    let mut disk = holding(&[0x11, 0x12], CORRECT);
+    let mut disk = holding(&[0x11, 0x12]);
     let before = disk.clone();
     for mode in [Mode::Upload, Mode::Cache] {
         assert_eq!(disk.put(mode, &[invalid(0x12)]).unwrap(), [old_in(1, 2)]);
@@ -76,7 +75,7 @@ fn an_indexed_chunk_keeps_number_data_and_stamp() {
 
 #[test]
 fn a_pulled_lesser_version_moves_the_held_chunk_to_the_next_number() {
-    let mut disk = holding(&[0x11, 0x12], CORRECT);
+    let mut disk = holding(&[0x11, 0x12]);
     assert_eq!(
         disk.put(Mode::Sync, &[invalid(0x11)]).unwrap(),
         [old_in(1, 1)]
@@ -87,29 +86,16 @@ fn a_pulled_lesser_version_moves_the_held_chunk_to_the_next_number() {
 
 #[test]
 fn an_upload_with_another_stamp_replaces_the_chunk_under_the_next_number() {
-    for restamped in [Restamped::Numbered, Restamped::InPlace, Restamped::Ignored] {
-        let how = Strategies {
-            restamped,
-            ..CORRECT
-        };
-        let mut disk = holding(&[0x11, 0x12], how);
-        let again = unstamped(0x11);
-        let placed = disk.put(Mode::Upload, std::slice::from_ref(&again));
-        assert_eq!(placed.unwrap(), [old_in(1, 1)], "the number that it had");
-        let (number, held) = match restamped {
-            Restamped::Numbered => (3, again),
-            Restamped::InPlace => (1, again),
-            Restamped::Ignored => (1, chunk(0x11)),
-        };
-        assert_eq!(disk.chunk(&0x11).unwrap(), Some(held));
-        assert!(entries(&disk, 1).contains(&(number, 0x11)));
-        assert_eq!(entries(&disk, 1).len(), 2);
-    }
+    let mut disk = holding(&[0x11, 0x12]);
+    let placed = disk.put(Mode::Upload, &[unstamped(0x11)]);
+    assert_eq!(placed.unwrap(), [old_in(1, 1)], "the number that it had");
+    assert_eq!(disk.chunk(&0x11).unwrap(), Some(unstamped(0x11)));
+    assert_eq!(entries(&disk, 1), [(2, 0x12), (3, 0x11)]);
 }
 
 #[test]
 fn the_same_chunk_twice_in_one_put_is_stored_once() {
-    let mut disk = Disk::new(1, CORRECT);
+    let mut disk = Disk::of(1);
     let placed = disk.put(Mode::Sync, &[chunk(0x11), unstamped(0x11)]);
     assert_eq!(placed.unwrap(), [new_in(1, 1), old_in(1, 1)]);
     assert_eq!(disk.chunk(&0x11).unwrap(), Some(chunk(0x11)));
@@ -117,7 +103,7 @@ fn the_same_chunk_twice_in_one_put_is_stored_once() {
 
 #[test]
 fn a_cached_chunk_is_held_and_not_in_the_pull_index() {
-    let mut disk = Disk::new(1, CORRECT);
+    let mut disk = Disk::of(1);
     let placed = |exists| Placed {
         bin: 1,
         bin_id: None,
@@ -134,7 +120,7 @@ fn a_cached_chunk_is_held_and_not_in_the_pull_index() {
 #[test]
 fn promoting_a_cached_chunk_stores_the_new_data() {
     for mode in [Mode::Upload, Mode::Sync] {
-        let mut disk = Disk::new(1, CORRECT);
+        let mut disk = Disk::of(1);
         disk.put(Mode::Cache, &[invalid(0x11)]).unwrap();
         assert_eq!(disk.put(mode, &[chunk(0x11)]).unwrap(), [new_in(1, 1)]);
         assert!(disk.has(&0x11).unwrap());
@@ -144,7 +130,7 @@ fn promoting_a_cached_chunk_stores_the_new_data() {
 
 #[test]
 fn a_deleted_chunk_leaves_a_hole() {
-    let mut disk = holding(&[0x11, 0x12, 0x13], CORRECT);
+    let mut disk = holding(&[0x11, 0x12, 0x13]);
     assert!(disk.delete(&0x13).unwrap());
     assert!(!disk.has(&0x13).unwrap());
     assert_eq!(disk.chunk(&0x13).unwrap(), None);
@@ -159,16 +145,16 @@ fn a_deleted_chunk_leaves_a_hole() {
 
 #[test]
 fn delete_reports_whether_the_chunk_existed() {
-    let mut disk = Disk::new(1, CORRECT);
+    let mut disk = Disk::of(1);
     assert!(!disk.delete(&0x11).unwrap());
     disk.put(Mode::Cache, &[chunk(0x11)]).unwrap();
     assert!(disk.delete(&0x11).unwrap());
-    assert_eq!(disk, Disk::new(1, CORRECT));
+    assert_eq!(disk, Disk::of(1));
 }
 
 #[test]
 fn a_scan_is_limited_to_bin_range_and_number() {
-    let disk = holding(&[0x11, 0x21, 0x12, 0x22, 0x13, 0x31], CORRECT);
+    let disk = holding(&[0x11, 0x21, 0x12, 0x22, 0x13, 0x31]);
     let scan = |from, to, limit| disk.scan(1, from, to, limit).unwrap();
     assert_eq!(scan(0, MAX, 9).entries, [(1, 0x11), (2, 0x12), (3, 0x13)]);
     assert_eq!(scan(2, 2, 9).entries, [(2, 0x12)]);
@@ -189,7 +175,7 @@ fn a_real_chunk_is_in_the_bin_of_its_proximity_to_the_overlay() {
     for bin in [0, 1, 7, 8, 30, 31] {
         let mut overlay = address;
         overlay.0[usize::from(bin) / 8] ^= 0x80 >> (bin % 8);
-        let mut disk = Disk::<Real>::new(overlay, CORRECT);
+        let mut disk = Disk::<Real>::of(overlay);
         let placed = disk.put(Mode::Upload, std::slice::from_ref(&foo));
         assert_eq!(placed.unwrap(), [new_in(bin, 1)]);
         assert!(disk.entries(bin).eq([(1, address)]));
@@ -199,7 +185,7 @@ fn a_real_chunk_is_in_the_bin_of_its_proximity_to_the_overlay() {
 #[test]
 fn interval_sets_are_kept_by_peer_and_bin() {
     let (one, other) = (IntervalSet::new(1), IntervalSet::new(5));
-    let mut disk = Disk::<Small>::new(1, CORRECT);
+    let mut disk = Disk::<Small>::of(1);
     assert_eq!(disk.intervals(&7, 2).unwrap(), None);
     disk.set_intervals(&7, 2, &one).unwrap();
     disk.set_intervals(&8, 2, &one).unwrap();
@@ -214,7 +200,7 @@ fn interval_sets_are_kept_by_peer_and_bin() {
 
 #[test]
 fn reset_deletes_sets_by_peer_and_bin_bound() {
-    let mut full = Disk::<Small>::new(1, CORRECT);
+    let mut full = Disk::<Small>::of(1);
     for (peer, bin) in [(7, 1), (7, 2), (7, 10), (8, 1), (8, 31)] {
         full.set_intervals(&peer, bin, &IntervalSet::new(1))
             .unwrap();
@@ -245,7 +231,7 @@ fn interval_key_is_hex_overlay_and_bin() {
 }
 
 fn page(disk: &Disk<Small>, (from, to): (u64, u64), limit: usize, timer: Timer) -> Page<Small> {
-    collect(disk, (1, from, to), limit, timer, &CORRECT).unwrap()
+    collect(disk, (1, from, to), limit, timer).unwrap()
 }
 
 fn complete(topmost: u64, addresses: &[u8]) -> Page<Small> {
@@ -255,10 +241,9 @@ fn complete(topmost: u64, addresses: &[u8]) -> Page<Small> {
 
 #[test]
 fn the_bin_is_checked_before_the_range() {
-    let disk = holding(&[0x11], CORRECT);
-    let error = |bin, from, to| {
-        collect(&disk, (bin, from, to), 2, Timer::Pending, &CORRECT).expect_err("refused")
-    };
+    let disk = holding(&[0x11]);
+    let error =
+        |bin, from, to| collect(&disk, (bin, from, to), 2, Timer::Pending).expect_err("refused");
     for bin in [-1, 32, 256, i32::MIN, i32::MAX] {
         for (from, to) in [(1, 1), (5, 3), (0, 0)] {
             let refused = ArgumentError::BinOutOfRange(bin);
@@ -273,7 +258,7 @@ fn the_bin_is_checked_before_the_range() {
 
 #[test]
 fn range_from_0_equals_range_from_1() {
-    let disk = holding(&[0x11, 0x12], CORRECT);
+    let disk = holding(&[0x11, 0x12]);
     for timer in [Timer::Pending, Timer::Fired] {
         assert_eq!(page(&disk, (0, 2), 9, timer), complete(2, &[0x11, 0x12]));
     }
@@ -281,7 +266,7 @@ fn range_from_0_equals_range_from_1() {
 
 #[test]
 fn a_full_page_ends_at_its_last_entry() {
-    let disk = holding(&[0x11, 0x12, 0x13], CORRECT);
+    let disk = holding(&[0x11, 0x12, 0x13]);
     for timer in [Timer::Pending, Timer::Fired] {
         for to in [2, 3, 9, MAX] {
             assert_eq!(page(&disk, (1, to), 2, timer), complete(2, &[0x11, 0x12]));
@@ -292,7 +277,7 @@ fn a_full_page_ends_at_its_last_entry() {
 
 #[test]
 fn closed_range_is_complete_despite_deleted_chunks() {
-    let mut disk = holding(&[0x11, 0x12, 0x13], CORRECT);
+    let mut disk = holding(&[0x11, 0x12, 0x13]);
     for address in [0x12, 0x13] {
         disk.delete(&address).unwrap();
     }
@@ -306,7 +291,7 @@ fn closed_range_is_complete_despite_deleted_chunks() {
 
 #[test]
 fn an_open_range_waits_for_entries_and_then_for_the_timer() {
-    let disk = holding(&[0x11, 0x12], CORRECT);
+    let disk = holding(&[0x11, 0x12]);
     for to in [3, MAX] {
         for timer in [Timer::Pending, Timer::Fired] {
             assert_eq!(page(&disk, (3, to), 9, timer), Page::Waiting { found: 0 });
@@ -331,7 +316,7 @@ struct Recorder {
 
 impl Recorder {
     fn new() -> Self {
-        let disk = Disk::new(1, CORRECT);
+        let disk = Disk::of(1);
         Self {
             copy: disk.clone(),
             disk,
@@ -394,7 +379,7 @@ fn injected_failure_occurs_once_and_changes_nothing() {
     assert_eq!(recorder.act(put), (Ok(vec![new_in(1, 1)]), 1));
 
     recorder.failing.set(Some(Failing::Scan));
-    let live = |to: &mut Recording<'_, Small>| collect(to, (1, 1, MAX), 9, Timer::Fired, &CORRECT);
+    let live = |to: &mut Recording<'_, Small>| collect(to, (1, 1, MAX), 9, Timer::Fired);
     assert!(matches!(recorder.act(live), (Err(PageError::Store(_)), 0)));
     assert_eq!(recorder.act(live), (Ok(complete(1, &[0x11])), 0));
 }

@@ -5,7 +5,7 @@ use common::cases;
 use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
 use concord_systems::pullsync::{
     self, Address, Batches, Chunk, Disk, Input, Mode, Node, Output, Real, Settings, Storage as _,
-    StoreError, Strategies, chunk,
+    StoreError, chunk,
 };
 use fuzzer::Fuzzer;
 use proptest::prelude::*;
@@ -36,7 +36,6 @@ fn node(max_page: usize) -> Node<Real> {
         max_page,
         pending_cancels: 1,
         verifier: Batches::default(),
-        strategies: Strategies::CORRECT,
     })
 }
 

@@ -1,21 +1,18 @@
 //! A model of the interval set data structure: operations on two sets with different lower limits.
 
+mod display;
 mod oracle;
 
-use concord_systems::pullsync::interval::faulty;
-use concord_systems::pullsync::strategy::{
-    Edge, Full, Inside, Intervals, Inverted, Parse, ZeroEnd,
-};
 use concord_systems::pullsync::{Gap, IntervalSet};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use crate::checker::{self, Bounds, Checkable, Mark, MarkKind, Stated};
 use crate::documented_model;
-use crate::pullsync::display::{number, range, ranges};
-use crate::registry::{Budget, Precompiled, Status, VariantOf};
+use crate::registry::{Budget, Precompiled};
 use crate::violation::{always, holds, violates};
 
+use display::{number, range, ranges};
 use oracle::{Held, Spans};
 
 const MAX: u64 = u64::MAX;
@@ -42,7 +39,6 @@ const MALFORMED: &[u8] = b"1;3,3;5";
 /// A model of two interval sets. Added ranges start and end at the boundaries of `spans`.
 #[derive(Debug)]
 struct Sets {
-    intervals: Intervals,
     spans: Spans,
 }
 
@@ -105,7 +101,7 @@ impl Sets {
         let [first, last] = [from, to].map(usize::from);
         let (lowest, highest) = (self.spans[first].0, self.spans[last].1);
         let (set, held, seen) = process.of(set);
-        let is_refused = faulty::add(set, lowest, highest, self.intervals).is_err();
+        let is_refused = set.add(lowest, highest).is_err();
         let is_inverted = first > last;
         seen.wrong |= violates!(
             "intervals_exact",
@@ -126,7 +122,7 @@ impl Sets {
         *held = held.with(first, last, limit);
     }
 
-    fn parse(&self, process: &mut Process, set: u8, text: Text) {
+    fn parse(process: &mut Process, set: u8, text: Text) {
         let (set, held, seen) = process.of(set);
         let text = match text {
             Text::Own => set.encode().into_bytes(),
@@ -136,7 +132,11 @@ impl Sets {
             }
             Text::Malformed => MALFORMED.to_vec(),
         };
-        let is_parsed = faulty::decode_into(set, &text, self.intervals).is_ok();
+        let parsed = IntervalSet::decode(&text);
+        let is_parsed = parsed.is_ok();
+        if let Ok(parsed) = parsed {
+            *set = parsed;
+        }
         seen.wrong |= violates!(
             "intervals_exact",
             is_parsed != (text != MALFORMED),
@@ -150,7 +150,7 @@ impl Sets {
         let limit = LIMITS[usize::from(set)];
         let (set, held, seen) = process.of(set);
         let top = ceiling.map(|span| self.spans[usize::from(span)].1);
-        let gap = faulty::next(set, top, self.intervals);
+        let gap = set.next(top);
         if let (Some(from), false) = (gap.start, gap.empty) {
             let to = gap.end.unwrap_or(MAX);
             seen.reported |= violates!(
@@ -318,10 +318,10 @@ impl Model for Sets {
                 let limit = LIMITS[usize::from(set)];
                 let theirs = last.held[usize::from(other)];
                 let (set, held, _) = process.of(set);
-                faulty::merge(set, &last.sets[usize::from(other)], self.intervals);
+                set.merge(&last.sets[usize::from(other)]);
                 *held = held.and(theirs, limit);
             }
-            Action::Parse(set, text) => self.parse(&mut process, set, text),
+            Action::Parse(set, text) => Self::parse(&mut process, set, text),
             Action::Next(set, ceiling) => self.next(&mut process, set, ceiling),
         }
         Some(process)
@@ -406,10 +406,8 @@ impl Checkable for Sets {
     }
 }
 
-/// Returns the model without seeded bugs.
-fn correct(budget: Budget) -> Sets {
+fn sets(budget: Budget) -> Sets {
     Sets {
-        intervals: Intervals::CORRECT,
         spans: match budget {
             Budget::Quick => FEW,
             Budget::Full => MANY,
@@ -456,72 +454,7 @@ fn properties(_: &Sets) -> Vec<Stated<Sets>> {
     ]
 }
 
-type Variant = VariantOf<Sets>;
-
-fn variants() -> Vec<Variant> {
-    use Status::Present;
-    vec![
-        Variant::upstream(
-            "upstream",
-            &["D1", "D2", "D3", "D4", "D5", "D7"],
-            &["intervals_normal", "intervals_grow", "intervals_exact"],
-            Present,
-            "The upstream interval sets, with all their defects.",
-            |sets| sets.intervals = Intervals::UPSTREAM,
-        ),
-        Variant::upstream(
-            "inside_kept",
-            &["D1"],
-            &["intervals_normal"],
-            Present,
-            "A range that is strictly inside another is kept as a separate entry.",
-            |sets| sets.intervals.inside = Inside::Kept,
-        ),
-        Variant::upstream(
-            "wrapping_edge",
-            &["D2"],
-            &["intervals_normal", "intervals_grow"],
-            Present,
-            "The successor of the maximum number wraps around to 0.",
-            |sets| sets.intervals.edge = Edge::Wrapping,
-        ),
-        Variant::upstream(
-            "inverted_stored",
-            &["D3"],
-            &["intervals_normal"],
-            Present,
-            "A range whose start exceeds its end is stored instead of refused.",
-            |sets| sets.intervals.inverted = Inverted::Stored,
-        ),
-        Variant::upstream(
-            "full_from_zero",
-            &["D4"],
-            &["intervals_grow"],
-            Present,
-            "A full set reports a gap that starts at 0.",
-            |sets| sets.intervals.full = Full::FromZero,
-        ),
-        Variant::upstream(
-            "zero_end_unbounded",
-            &["D5"],
-            &["intervals_grow"],
-            Present,
-            "A gap that ends at 0 is reported as unbounded.",
-            |sets| sets.intervals.zero_end = ZeroEnd::Unbounded,
-        ),
-        Variant::upstream(
-            "piecewise_parse",
-            &["D7"],
-            &["intervals_grow", "intervals_exact"],
-            Present,
-            "Parsing modifies the set range by range, so a failed parse leaves a partial result, \
-             and an empty text keeps the old ranges.",
-            |sets| sets.intervals.parse = Parse::Piecewise,
-        ),
-    ]
-}
-
 /// Returns the model `pullsync/intervals`.
 pub fn model() -> Precompiled<impl Checkable> {
-    documented_model("pullsync/intervals", correct, properties, variants())
+    documented_model("pullsync/intervals", sets, properties, Vec::new())
 }

@@ -1,4 +1,4 @@
-//! The steps of `pullsync/walks`.
+//! The steps of a cluster.
 
 use std::fmt::{self, Display};
 
@@ -36,11 +36,13 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("reopen", 150),
     ("bad_record", 40),
     ("backup", 50),
-    ("restart", 35),
+    ("restart", 20),
+    ("crash", 7),
+    ("power_loss", 8),
     ("many_restarts", 4),
     ("restore", 50),
-    ("lose_store", 20),
-    ("salvage", 25),
+    ("lose_store", 12),
+    ("salvage", 33),
     ("store_fault", 300),
     ("refuse", 60),
     ("timeout", 50),
@@ -107,6 +109,8 @@ pub(super) enum Call {
     Revert(Pick),
     Delete(Pick),
     Evict,
+    /// An eviction of a chunk that a client uploads while the node waits for its peers.
+    EvictUploaded,
     Depth(u8),
     Close,
     Damage(Pick, Damage),
@@ -243,8 +247,11 @@ pub(super) enum Request {
 pub(super) struct Lane(pub(super) u8);
 
 impl Lane {
+    pub(super) const COUNT: usize = 16;
     const FETCH: Self = Lane(0);
     pub(super) const CANCEL: Self = Lane(1);
+    /// The live exchanges in bin 1.
+    pub(super) const LIVE: Self = Lane(3);
     const REPAIR: Self = Lane(14);
     pub(super) const FOREIGN: Self = Lane(15);
 
@@ -281,15 +288,17 @@ impl Action {
                     "bad_record"
                 }
                 Call::Delete(_) => "delete",
-                Call::Evict => "evict",
+                Call::Evict | Call::EvictUploaded => "evict",
                 Call::Depth(_) => "depth",
                 Call::Close => "close",
                 Call::Snapshot | Call::Mistake => "backup",
             },
             Action::Restart(_, Restart::Often) => "many_restarts",
             Action::Restart(_, Restart::Restore) => "restore",
-            Action::Restart(_, Restart::LoseStore | Restart::Rebuild) => "lose_store",
-            Action::Restart(_, Restart::Salvage(_)) => "salvage",
+            Action::Restart(_, Restart::LoseStore) => "lose_store",
+            Action::Restart(_, Restart::Rebuild | Restart::Salvage(_)) => "salvage",
+            Action::Restart(_, Restart::Kill) => "crash",
+            Action::Restart(_, Restart::PowerLoss) => "power_loss",
             Action::Restart(..) => "restart",
             Action::Focus(_) => "focus",
             Action::Reopen(_) => "reopen",
@@ -418,7 +427,11 @@ impl Display for Call {
                 word(pick)
             ),
             Call::Delete(pick) => write!(f, "deletes its {} chunk", word(pick)),
-            Call::Evict => write!(f, "evicts its middle and newest chunks"),
+            Call::Evict => write!(f, "evicts its oldest, middle and newest chunks"),
+            Call::EvictUploaded => write!(
+                f,
+                "evicts its newest chunk, which is uploaded to it meanwhile"
+            ),
             Call::Depth(depth) => write!(f, "sets its depth to {depth}"),
             Call::Close => write!(f, "begins to shut down"),
             Call::Damage(pick, damage) => {

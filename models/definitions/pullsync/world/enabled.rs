@@ -40,6 +40,7 @@ const CALLS_ON_CHUNKS: &[Call] = &[
     Call::Delete(Pick::Middle),
     Call::Delete(Pick::Newest),
     Call::Evict,
+    Call::EvictUploaded,
     Call::Damage(Pick::Middle, Damage::Corrupt),
     Call::Damage(Pick::Middle, Damage::Missing),
     Call::Damage(Pick::Newest, Damage::Missing),
@@ -52,26 +53,46 @@ const LOSSES: [Loss; 3] = [
 ];
 
 impl Cluster {
+    /// Lists the actions of a walk.
     pub(super) fn list_actions(&self, actions: &mut Vec<Action>) {
-        let is_silent = self
-            .links
-            .iter()
-            .all(|links| links.iter().all(|link| link.packets.is_empty()));
-        for node in self.nodes() {
-            self.list_timers(node, is_silent, actions);
-            for peer in self.nodes().filter(|peer| *peer != node) {
-                self.list_link(node, peer, actions);
+        for (from, to) in self.pairs() {
+            let link = self.link(from, to);
+            if from < to && !self.is_silent(from, to) {
+                actions.push(Action::Settle(from, to));
             }
+            if !link.packets.is_empty() {
+                actions.push(Action::Flush(from, to));
+            }
+            actions.extend(link.lanes().map(|lane| Action::Deliver(from, to, lane)));
         }
+        self.list_connections(actions);
+        self.list_notices(actions);
+        self.list_timers(actions);
+        self.list_interruptions(actions);
         let foci = self.nodes().map(Focus::Node).chain([Focus::Environment]);
         actions.extend(foci.filter(|focus| *focus != self.focus).map(Action::Focus));
         match self.focus {
             Focus::Node(node) => self.list_events(node, actions),
-            Focus::Environment => {
-                self.list_faults(actions);
-                self.list_requests(actions);
-            }
+            Focus::Environment => self.list_environment(actions),
         }
+    }
+
+    /// Lists the faults of connections and stores, and the requests of other implementations.
+    pub(super) fn list_environment(&self, actions: &mut Vec<Action>) {
+        for (one, other) in self.pairs().filter(|(one, other)| one < other) {
+            let link = self.link(one, other);
+            let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
+            list(Action::Disconnect(one, other), link.is_connected);
+            list(
+                Action::Partition(one, other),
+                link.is_reachable && self.hosts.len() > 2,
+            );
+            // Nodes with one overlay refuse each other.
+            let are_twins = self.host(one).store.overlay == self.host(other).store.overlay;
+            list(Action::Join(one, other), !link.is_reachable && !are_twins);
+        }
+        self.list_faults(actions);
+        self.list_requests(actions);
     }
 
     fn list_requests(&self, actions: &mut Vec<Action>) {
@@ -94,7 +115,8 @@ impl Cluster {
         }
     }
 
-    fn list_events(&self, node: u8, actions: &mut Vec<Action>) {
+    /// Lists the calls and the restarts of a node.
+    pub(super) fn list_events(&self, node: u8, actions: &mut Vec<Action>) {
         use Restart::*;
         let host = self.host(node);
         let contents = &host.store.contents;
@@ -133,21 +155,23 @@ impl Cluster {
         }
     }
 
-    fn list_timers(&self, node: u8, is_silent: bool, actions: &mut Vec<Action>) {
-        let host = self.host(node);
-        let has_retries = host.process.has_retries();
-        let mut streams = host.core().exchanges().map(|(stream, _)| stream);
-        let is_silent = is_silent && !streams.any(|stream| host.core().is_deferred(stream));
-        let is_futile = self.futile_retries[usize::from(node)] == MAX_FUTILE_RETRIES;
-        let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
-        list(Action::Reopen(node), host.core().server().is_closed());
-        list(Action::Idle(node), self.timer(node).is_some());
-        list(
-            Action::Expire(node),
-            host.core().exchanges().next().is_some(),
-        );
-        list(Action::Retry(node), has_retries && is_silent && !is_futile);
-        list(Action::EarlyRetry(node), has_retries && !is_silent);
+    /// Returns whether a node has nothing to wait for but its retry timer.
+    fn awaits_only_retry(&self, node: u8) -> bool {
+        let core = self.host(node).core();
+        let mut links = self.links.iter().flat_map(|links| links.iter());
+        links.all(|link| link.packets.is_empty())
+            && !core.exchanges().any(|(stream, _)| core.is_deferred(stream))
+    }
+
+    pub(super) fn list_timers(&self, actions: &mut Vec<Action>) {
+        let idle = self.nodes().filter(|node| self.timer(*node).is_some());
+        actions.extend(idle.map(Action::Idle));
+        for node in self.nodes() {
+            let is_futile = self.futile_retries[usize::from(node)] == MAX_FUTILE_RETRIES;
+            if !is_futile && self.host(node).process.has_retries() && self.awaits_only_retry(node) {
+                actions.push(Action::Retry(node));
+            }
+        }
     }
 
     /// Returns the first stream whose idle timer runs.
@@ -156,64 +180,66 @@ impl Cluster {
         streams.find_map(|(stream, open)| open.has_timer.then_some(*stream))
     }
 
-    fn list_link(&self, from: u8, to: u8, actions: &mut Vec<Action>) {
-        let link = self.link(from, to);
+    /// Lists the steps by which closed nodes restart, and by which nodes connect.
+    pub(super) fn list_connections(&self, actions: &mut Vec<Action>) {
         let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
-        if from < to {
-            list(Action::Settle(from, to), !self.is_silent(from, to));
+        for node in self.nodes() {
             list(
-                Action::Connect(from, to),
-                link.is_reachable && !link.is_connected,
+                Action::Reopen(node),
+                self.host(node).core().server().is_closed(),
             );
         }
-        if from < to && self.focus == Focus::Environment {
-            list(Action::Disconnect(from, to), link.is_connected);
+        for (from, to) in self.pairs() {
+            let link = self.link(from, to);
+            let can_connect = link.is_reachable && !link.is_connected;
+            list(Action::Connect(from, to), can_connect && from < to);
+            list(Action::Dial(from, to), can_connect);
             list(
-                Action::Partition(from, to),
-                link.is_reachable && self.hosts.len() > 2,
+                Action::Identify(from, to),
+                link.is_connected && !link.is_identified,
             );
-            // Nodes with one overlay refuse each other.
-            let are_twins = self.host(from).store.overlay == self.host(to).store.overlay;
-            list(Action::Join(from, to), !link.is_reachable && !are_twins);
         }
-        list(
-            Action::Dial(from, to),
-            link.is_reachable && !link.is_connected,
-        );
-        list(
-            Action::Identify(from, to),
-            link.is_connected && !link.is_identified,
-        );
-        list(
-            Action::Stall(from, to),
-            link.is_connected && !link.is_stalled && self.hosts.len() > 2,
-        );
-        list(Action::Notice(from, to), !link.lingering.is_empty());
-        list(
-            Action::Refuse(from, to),
-            link.packets.iter().any(Packet::is_open),
-        );
-        list(Action::Flush(from, to), !link.packets.is_empty());
-        let mut is_listed = [false; 16];
-        let mut forgeries: &[_] = &[];
-        for packet in &link.packets {
-            let lane = packet.lane();
-            if !is_listed[usize::from(lane.0)] {
-                is_listed[usize::from(lane.0)] = true;
-                actions.extend([
-                    Action::Deliver(from, to, lane),
-                    Action::Timeout(from, to, lane),
-                ]);
-            }
-            if forgeries.is_empty() {
-                forgeries = packet.forgeries();
+    }
+
+    pub(super) fn list_notices(&self, actions: &mut Vec<Action>) {
+        for (node, peer) in self.pairs() {
+            if !self.link(node, peer).lingering.is_empty() {
+                actions.push(Action::Notice(node, peer));
             }
         }
-        actions.extend(
-            forgeries
-                .iter()
-                .map(|forgery| Action::Forge(from, to, *forgery)),
-        );
+    }
+
+    /// Lists the faults of running exchanges, and the retries that do not wait for them.
+    pub(super) fn list_interruptions(&self, actions: &mut Vec<Action>) {
+        let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
+        for (node, host) in (0..).zip(&self.hosts) {
+            list(
+                Action::Expire(node),
+                host.core().exchanges().next().is_some(),
+            );
+            list(
+                Action::EarlyRetry(node),
+                host.process.has_retries() && !self.awaits_only_retry(node),
+            );
+        }
+        for (from, to) in self.pairs() {
+            let link = self.link(from, to);
+            list(
+                Action::Stall(from, to),
+                link.is_connected && !link.is_stalled && self.hosts.len() > 2,
+            );
+            list(
+                Action::Refuse(from, to),
+                link.packets.iter().any(Packet::is_open),
+            );
+            for lane in link.lanes() {
+                list(Action::Timeout(from, to, lane), true);
+            }
+            let mut forgeries = link.packets.iter().map(Packet::forgeries);
+            for forgery in forgeries.find(|all| !all.is_empty()).unwrap_or_default() {
+                list(Action::Forge(from, to, *forgery), true);
+            }
+        }
     }
 
     fn list_faults(&self, actions: &mut Vec<Action>) {

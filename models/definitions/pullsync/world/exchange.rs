@@ -31,6 +31,7 @@ pub(super) struct Outgoing {
     /// Whether the want has omitted an absent chunk.
     is_partial: bool,
     pub(super) kept: Vec<Chunk<Names>>,
+    rejected: Vec<u8>,
     /// The ending that the current input requires.
     pub(super) due: Option<Ending>,
 }
@@ -91,6 +92,7 @@ impl Outgoing {
             outstanding: Vec::new(),
             is_partial: false,
             kept: Vec::new(),
+            rejected: Vec::new(),
             due: None,
         }
     }
@@ -133,7 +135,9 @@ impl Outgoing {
                     .filter(|address| self.outstanding.contains(address))
                 {
                     None => self.due = Some(Ending::Fatal),
-                    Some(address) if accepted.is_none() && !is_held(address) => {}
+                    Some(address) if accepted.is_none() && !is_held(address) => {
+                        self.rejected.push(address)
+                    }
                     Some(_) if !is_valid(delivery.data) => {
                         self.kept.clear();
                         self.due = Some(Ending::BadPage);
@@ -245,6 +249,15 @@ impl Outgoing {
             is_right,
             "{self:?} ends with {:?}",
             report.result
+        );
+        let mut stored = Vec::from_iter(self.kept.iter().map(|chunk| chunk.address));
+        stored.dedup();
+        require!(
+            EXCHANGE_OUTCOME,
+            seen.has_failed
+                || !is_complete && !is_postponed
+                || (&report.stored, &report.rejected) == (&stored, &self.rejected),
+            "{self:?} is reported as {report:?}"
         );
         let is_cancelled = seen.outputs.iter().any(|output| {
             matches!(*output, Output::Open { peer, purpose: Purpose::Cancel { ruid } }

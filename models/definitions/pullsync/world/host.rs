@@ -3,21 +3,22 @@
 use std::num::NonZeroU64;
 use std::ops::Range;
 
-use concord_systems::pullsync::eviction::{Confirmations, keeps};
 use concord_systems::pullsync::node::Running;
 use concord_systems::pullsync::process::{self, Options};
-use concord_systems::pullsync::{Chunk, Input, Mode, Node, Output, Process, Settings, Strategies};
+use concord_systems::pullsync::puller::seal;
+use concord_systems::pullsync::{Chunk, Input, Mode, Node, Output, Process, Settings};
 
 use super::Cluster;
 use super::action::{Call, Operation, Pick, Publication, Restart};
+use super::eviction::check_uploads_stay;
 use super::exchange::is_postponement;
 use super::network::{host_of, other_end};
-use super::properties::{LAST_COPY_KEPT, ONLY_VALID_STORED, UPLOADS_KEPT, UPLOADS_NOT_EVICTED};
+use super::properties::{ONLY_VALID_STORED, REGISTRY_EXACT, UPLOADS_KEPT};
 use super::pulling::{Cursors, Pulling};
 use super::serving::{PENDING_CANCELS, Serving};
 use super::space::{
     BINS, CORRUPT, FOREIGN_BATCH, INVALID, Names, PAYLOAD, PAYLOADS, USUAL_BATCHES, batch, batches,
-    serial, stamp_of,
+    serial, show_peer, stamp_of,
 };
 use super::store::{Access, Store, Write};
 use super::streams::Streams;
@@ -79,7 +80,7 @@ impl Observed<'_> {
 }
 
 impl Host {
-    pub(super) fn new(node: u8, max_page: usize, strategies: Strategies) -> Self {
+    pub(super) fn new(node: u8, max_page: usize) -> Self {
         let mut store = Store {
             overlay: node,
             contents: Shared::default(),
@@ -93,7 +94,6 @@ impl Host {
             max_page,
             pending_cancels: PENDING_CANCELS,
             verifier: batches(USUAL_BATCHES),
-            strategies,
         };
         // A bug that this start reveals is reported at a later one.
         let epoch = NonZeroU64::MIN.saturating_add(node.into());
@@ -117,7 +117,7 @@ impl Host {
     }
 
     /// Returns one of the stored chunks, of which there must be some.
-    fn pick(&self, pick: Pick) -> Chunk<Names> {
+    pub(super) fn pick(&self, pick: Pick) -> Chunk<Names> {
         let chunks = &self.store.contents.chunks;
         let index = match pick {
             Pick::Oldest => 0,
@@ -174,6 +174,8 @@ pub(super) struct Oracles<'a> {
     /// Whether the core has written anything or postponed a page, or a fault has struck.
     has_progressed: bool,
     trusted: Option<Trusted>,
+    /// The peers that the core has forgotten.
+    forgotten: Vec<u8>,
 }
 
 /// The sets that a node relies on from now on.
@@ -198,6 +200,9 @@ impl Oracles<'_> {
         let old_store = access.store.clone();
         self.serving.follow(&input, self.witnessed);
         let abandoned = self.streams.follow(&input);
+        if let Input::Disconnected { peer } = input {
+            self.forgotten.push(peer);
+        }
         let fetching = match input {
             Input::Message { stream, .. } => {
                 (core.fetches()).find_map(|(fetch, peer)| (*fetch == stream).then_some(*peer))
@@ -276,11 +281,10 @@ impl Oracles<'_> {
             self.witnessed
                 .record("deferred_then_fetched", core.exchanges().any(has_given_up));
         }
-        let has_cursors = |peer: &u8| {
-            let mut tracked = core.puller().tracked();
-            tracked.any(|(name, cursors)| name == peer && cursors.is_some())
-        };
-        let trusted = match (fetching.filter(has_cursors), writes.last()) {
+        let trusted = match (
+            fetching.filter(|peer| has_cursors(core, *peer)),
+            writes.last(),
+        ) {
             (Some(peer), _) => Some((peer, 0..BINS)),
             (_, Some(&Write::Seal { peer, bin, .. })) => Some((peer, bin..bin + 1)),
             _ => None,
@@ -311,6 +315,21 @@ impl Cluster {
         input: process::Input<Names>,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        self.ask(node, input, witnessed).map(drop)
+    }
+
+    /// Does what [`Self::input`] does, and returns the skipped chunks if the input is an eviction that succeeds.
+    pub(super) fn ask(
+        &mut self,
+        node: u8,
+        input: process::Input<Names>,
+        witnessed: &mut Witnessed,
+    ) -> Result<Option<Vec<u8>>, Violation> {
+        if let (Some("partial_sealed"), process::Input::Ended { stream, .. }) =
+            (self.variant, &input)
+        {
+            self.seal_offer(node, *stream)?;
+        }
         let host = &mut *self.hosts[usize::from(node)];
         let mut access = Access::new(&mut host.store, &mut self.faults);
         access.oracles = Some(Oracles {
@@ -322,6 +341,7 @@ impl Cluster {
             is_upload: matches!(input, process::Input::Put { .. }),
             has_progressed: false,
             trusted: None,
+            forgotten: Vec::new(),
         });
         let mut outputs = Vec::new();
         host.process.step(&mut access, input.clone(), &mut outputs);
@@ -330,21 +350,27 @@ impl Cluster {
         let Oracles {
             has_progressed,
             trusted,
+            mut forgotten,
             ..
         } = access.oracles.expect("they were set above");
         if has_progressed || access.struck.get().is_some() {
             self.futile_retries = Default::default();
         }
         if has_crashed {
-            return self.restart(node, Restart::Kill);
+            return self.restart(node, Restart::Kill).map(|()| None);
         }
+        host.store.check_durable()?;
         if self.variant == Some("stamp_replaced") {
             host.store.contents.stamps = Default::default();
         }
 
+        let mut skipped = None;
         for output in outputs {
             match output {
                 process::Output::Node(output) => {
+                    if let Output::Evicted(evicted) = &output {
+                        skipped = evicted.clone().ok();
+                    }
                     self.follow_answer(node, &input, &output)?;
                     self.perform(node, output)?;
                 }
@@ -352,21 +378,55 @@ impl Cluster {
                 process::Output::Searched { connection } => {
                     self.check_searched(node, host_of(connection))?
                 }
-                process::Output::Repaired(_) => {
-                    self.check_repaired(node)?;
+                process::Output::Repaired(missing) => {
+                    self.check_repaired(node, missing)?;
                     witnessed.record("repair_ended", true);
                 }
                 process::Output::Cloned { .. } => witnessed.record("alias_pulled", true),
-                process::Output::Abandon { .. } => {}
+                process::Output::Abandon { peer } => forgotten.retain(|other| *other != peer),
             }
         }
+        require!(
+            REGISTRY_EXACT,
+            forgotten.is_empty(),
+            "{} keeps the streams of {}, which it has forgotten",
+            letter(node),
+            show_peer(forgotten[0])
+        );
         // A deferred offer may be sealed after its process has ended. The next cursors then trigger this check.
         if let Some(Trusted { name, bins, stream }) = trusted
             && self.is_carried(stream)
         {
             self.check_seals(node, name, other_end(stream, node), bins)?;
         }
-        Ok(())
+        Ok(skipped)
+    }
+
+    /// Seals the offered range of an exchange whose stream has broken, which is the bug of the variant `partial_sealed`.
+    fn seal_offer(&mut self, node: u8, stream: u32) -> Result<(), Violation> {
+        let host = self.host(node);
+        let running = host.core().exchanges().find(|(own, _)| **own == stream);
+        let Some((_, running)) = running.filter(|(_, running)| running.exchange.is_delivering())
+        else {
+            return Ok(());
+        };
+        let Running { peer, bin, .. } = *running;
+        let (from, _) = running.exchange.range();
+        let topmost = host
+            .streams
+            .open
+            .get(&stream)
+            .map_or(from, |open| open.topmost);
+        let store = &mut self.host_mut(node).store;
+        let sealed = seal(
+            &mut Access::new(store, &mut Vec::new()),
+            &peer,
+            bin,
+            from,
+            topmost,
+        );
+        sealed.expect("the offer is valid");
+        self.check_seals(node, peer, other_end(stream, node), bin..bin + 1)
     }
 
     /// Follows the uploads and the removals that a node acknowledges to its client.
@@ -467,8 +527,13 @@ impl Cluster {
                 address: host.pick(pick).address,
             },
             Call::Evict => {
-                let addresses = [Pick::Middle, Pick::Newest].map(|pick| host.pick(pick).address);
-                return self.evict(node, &addresses, witnessed);
+                let picks = [Pick::Oldest, Pick::Middle, Pick::Newest];
+                let addresses = picks.map(|pick| host.pick(pick).address);
+                return self.evict(node, &addresses, Vec::new(), witnessed);
+            }
+            Call::EvictUploaded => {
+                let chunk = host.pick(Pick::Newest);
+                return self.evict(node, &[chunk.address], vec![chunk], witnessed);
             }
             Call::Mistake => {
                 let address = self.latest_chunk % self.chunks + 1;
@@ -498,53 +563,6 @@ impl Cluster {
         self.input(node, input, witnessed)
     }
 
-    /// Evicts those of the chunks that a connected peer confirms.
-    fn evict(
-        &mut self,
-        node: u8,
-        addresses: &[u8],
-        witnessed: &mut Witnessed,
-    ) -> Result<(), Violation> {
-        let store = &mut self.hosts[usize::from(node)].store;
-        let Ok(mut confirmations) =
-            Confirmations::new(&Access::new(store, &mut Vec::new()), addresses)
-        else {
-            return Ok(());
-        };
-        let peers = self.nodes().filter(|peer| *peer != node);
-        let peers = Vec::from_iter(peers.filter(|peer| self.link(node, *peer).is_connected));
-        for peer in &peers {
-            let faults = &mut Vec::new();
-            let access = Access::new(&mut self.host_mut(*peer).store, faults);
-            for candidate in confirmations.unconfirmed().clone() {
-                if keeps(&access, &candidate).unwrap_or(false) {
-                    confirmations.confirm(&candidate);
-                }
-            }
-        }
-        let confirmed = confirmations.confirmed();
-        for address in &confirmed {
-            let own = self.host(node).store.contents.chunk(*address);
-            let is_kept = |peer: &u8| {
-                let host = self.host(*peer);
-                let contents = &host.store.contents;
-                // A rebuilt store cannot always know whether a returning chunk was an upload.
-                let may_be_upload = host.was_replaced || contents.history.uploads.contains(address);
-                may_be_upload && contents.chunk(*address).map(|it| it.data) == own.map(|it| it.data)
-            };
-            require!(
-                LAST_COPY_KEPT,
-                peers.iter().any(is_kept),
-                "chunk {address} is evicted, although no peer has its payload as an upload"
-            );
-        }
-        witnessed.record("confirmed_chunk_evicted", !confirmed.is_empty());
-        let input = process::Input::Evict {
-            addresses: confirmed,
-        };
-        self.input(node, input, witnessed)
-    }
-
     /// Returns the next chunks. After the last one, the first ones are uploaded again.
     fn new_chunks(&mut self, count: u8, data: u8, stamp: u8) -> Vec<Chunk<Names>> {
         let mut chunks = Vec::new();
@@ -560,16 +578,9 @@ impl Cluster {
     }
 }
 
-/// Checks that an eviction has deleted no upload.
-fn check_uploads_stay(before: &Contents, after: &Contents) -> Result<(), Violation> {
-    for address in before.history.uploads.keys() {
-        require!(
-            UPLOADS_NOT_EVICTED,
-            before.chunk(*address).is_none() || after.chunk(*address).is_some(),
-            "the upload of chunk {address} is evicted"
-        );
-    }
-    Ok(())
+pub(super) fn has_cursors(core: &Node<Names>, peer: u8) -> bool {
+    let mut tracked = core.puller().tracked();
+    tracked.any(|(name, cursors)| *name == peer && cursors.is_some())
 }
 
 /// Checks the chunks of a put that does not come from a client.

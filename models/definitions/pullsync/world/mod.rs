@@ -1,4 +1,5 @@
-//! `pullsync/walks`: nodes pull several bins from several peers, under every call and every fault at once.
+//! A cluster whose nodes pull several bins from several peers. `pullsync/walks` samples it under every call and every
+//! fault at once, and the [`presets`] search it.
 //!
 //! A node is the `Process` that real nodes run, on the simulated `tables`. The invariants read
 //! only these tables and the core's inputs and outputs. Two oracles also compare each input's effects with the expected
@@ -6,15 +7,17 @@
 //! walk can go on after they have disagreed.
 
 mod action;
-pub mod bins;
 mod enabled;
+mod eviction;
 mod exchange;
 mod host;
 mod network;
+pub mod presets;
 mod properties;
 mod pulling;
 mod repair;
 mod restart;
+mod search;
 mod serving;
 mod space;
 mod store;
@@ -23,10 +26,8 @@ mod tables;
 mod versions;
 mod view;
 
-use concord_systems::pullsync::Strategies;
 use concord_systems::pullsync::error::Reason;
 use concord_systems::pullsync::process::Input;
-use concord_systems::pullsync::strategy::Overlap;
 use serde_json::{Map, Value};
 
 use crate::checker::{Mark, MarkKind};
@@ -40,12 +41,14 @@ use action::{Action, Call, Fault, Focus, Publication, Restart};
 use host::Host;
 use network::Link;
 use properties::{
-    EVENTUAL_REPLICATION, FETCHED_FROM_ONE_PEER, SEALED_IMPLIES_PRESENT, STREAMS_END, UPLOADS_KEPT,
-    VERSIONS_CONVERGE,
+    EVENTUAL_REPLICATION, SEALED_IMPLIES_PRESENT, STREAMS_END, UPLOADS_KEPT, VERSIONS_CONVERGE,
 };
 
-const SNAPSHOT_TRUSTED: &str = "A copy of a running store vouches for its IDs, although peers may have sealed \
-    them after their chunks were removed.";
+const SNAPSHOT_TRUSTED: Variant = Variant::mutant(
+    "snapshot_trusted",
+    &[SEALED_IMPLIES_PRESENT.name],
+    "A copy of a running store vouches for its IDs, although peers may have sealed them after their chunks were removed.",
+);
 
 /// Returns the sampled model of a pullsync cluster.
 pub fn model() -> Sample<impl Observable<Reading = Pullsync>> {
@@ -66,17 +69,15 @@ struct Cluster {
     chunks: u8,
     latest_chunk: u8,
     latest_epoch: u64,
+    /// Whether a search notices a broken connection last, instead of first.
+    notices_late: bool,
     variant: Option<&'static str>,
 }
 
 impl Cluster {
     /// Returns a ring of unconnected nodes, with the seeded bug of a variant.
     fn new(replicas: u8, chunks: u8, max_page: usize, variant: Option<&'static str>) -> Self {
-        let mut strategies = Strategies::CORRECT;
-        if variant == Some("fetched_from_every_peer") {
-            strategies.overlap = Overlap::Fetched;
-        }
-        let host = |node| Shared::new(Host::new(node, max_page, strategies));
+        let host = |node| Shared::new(Host::new(node, max_page));
         let mut cluster = Cluster {
             hosts: (0..replicas).map(host).collect(),
             links: vec![Shared::new(vec![Link::default(); replicas.into()]); replicas.into()],
@@ -86,6 +87,7 @@ impl Cluster {
             chunks,
             latest_chunk: 0,
             latest_epoch: 0,
+            notices_late: false,
             variant,
         };
         for node in 0..replicas {
@@ -100,7 +102,7 @@ impl Cluster {
         let _ = self.restart(node, restart);
     }
 
-    /// Replaces the last node of a ring of three by a copy of the running first one.
+    /// Replaces the third node of a ring by a copy of the running first one.
     fn with_clone(mut self) -> Self {
         self.host_mut(2).store = self.host(0).store.clone();
         self.set_reachable(2, 0, false);
@@ -110,6 +112,16 @@ impl Cluster {
 
     fn nodes(&self) -> std::ops::Range<u8> {
         0..self.hosts.len() as u8
+    }
+
+    /// Returns each node with each other one.
+    fn pairs(&self) -> impl Iterator<Item = (u8, u8)> + use<> {
+        let nodes = self.nodes();
+        let with_others = move |one| {
+            let others = nodes.clone().filter(move |other| *other != one);
+            others.map(move |other| (one, other))
+        };
+        self.nodes().flat_map(with_others)
     }
 
     fn host(&self, node: u8) -> &Host {
@@ -133,16 +145,28 @@ impl World for Cluster {
     ];
     const WITNESSES: &'static [(&'static str, &'static str)] = &[
         (
+            "chunks_pulled",
+            "A node stored the chunks of a page, and sealed its range.",
+        ),
+        (
+            "sealed_around_gap",
+            "A node sealed IDs above one that it has not sealed.",
+        ),
+        (
+            "exchange_cancelled",
+            "A node cancelled an exchange that had failed.",
+        ),
+        (
+            "chunk_withheld",
+            "A server did not deliver a chunk that it had offered.",
+        ),
+        (
             "several_bins_reset",
             "A peer's cursors made a node delete the sets of several bins.",
         ),
         (
             "crashed_between_writes",
             "A node crashed between two writes of one input.",
-        ),
-        (
-            "partial_page_stored",
-            "An exchange broke after it had accepted some chunks.",
         ),
         (
             "bad_page_bisected",
@@ -193,7 +217,7 @@ impl World for Cluster {
     fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
         if !matches!(
             action,
-            Action::Retry(_) | Action::Settle(..) | Action::Idle(_)
+            Action::Retry(_) | Action::Deliver(..) | Action::Settle(..) | Action::Idle(_)
         ) {
             self.futile_retries = Default::default();
         }
@@ -345,11 +369,7 @@ impl Walked for Cluster {
     ];
     const KINDS: &'static [(&'static str, u32)] = action::KINDS;
     const VARIANTS: &'static [Variant] = &[
-        Variant::mutant(
-            "snapshot_trusted",
-            &[SEALED_IMPLIES_PRESENT.name],
-            SNAPSHOT_TRUSTED,
-        ),
+        SNAPSHOT_TRUSTED,
         Variant::mutant(
             "versions_ignored",
             &[VERSIONS_CONVERGE.name],
@@ -359,11 +379,6 @@ impl Walked for Cluster {
             "stamp_replaced",
             &[UPLOADS_KEPT.name],
             "The stamp of a second batch replaces the first one, so peers that accept only the first reject the chunk.",
-        ),
-        Variant::mutant(
-            "fetched_from_every_peer",
-            &[FETCHED_FROM_ONE_PEER.name],
-            "A puller wants a chunk from every peer that offers it before it is stored.",
         ),
     ];
 
@@ -396,10 +411,7 @@ impl Walked for Cluster {
                     Action::Call(_, Call::Upload(1) | Call::Republish(_, Publication::Newer))
                 )
             },
-            Some("stamp_replaced") => {
-                |action| matches!(action, Action::Call(_, Call::UploadPaidTwice))
-            }
-            Some(_) => |action| matches!(action.kind(), "upload" | "flush"),
+            Some(_) => |action| matches!(action, Action::Call(_, Call::UploadPaidTwice)),
         };
         actions.retain(|action| Self::fair_group(action).is_some() || is_relevant(action));
     }

@@ -35,10 +35,19 @@ pub(super) struct Link {
     /// record or a new depth may hide chunks from the search.
     pub(super) promised: Option<Vec<u64>>,
     pub(super) packets: Vec<Packet>,
-    /// The number of streams that the sender has opened. As a request ID, it collides with those of other nodes.
-    opened: u32,
+    /// The number of streams that the sender has opened in each lane. Openings in different lanes thus commute.
+    opened: [u16; Lane::COUNT],
     /// The number of those streams that belong to earlier connections.
-    opened_earlier: u32,
+    opened_earlier: [u16; Lane::COUNT],
+}
+
+impl Link {
+    /// Returns the lanes that have packets, in the order of their oldest ones.
+    pub(super) fn lanes(&self) -> impl Iterator<Item = Lane> {
+        let mut is_listed = [false; Lane::COUNT];
+        let lanes = self.packets.iter().map(Packet::lane);
+        lanes.filter(move |lane| !std::mem::replace(&mut is_listed[usize::from(lane.0)], true))
+    }
 }
 
 /// A connection's number has four bits for the host at its other end, below a serial number.
@@ -131,7 +140,7 @@ impl Cluster {
                 stream,
                 mut message,
             } => {
-                check_codec(&message, stream as usize >> 12)?;
+                check_codec(&message, stream as usize >> 8)?;
                 if let (Some("versions_ignored"), Message::Offer { fingerprints, .. }) =
                     (self.variant, &mut message)
                 {
@@ -156,7 +165,8 @@ impl Cluster {
     pub(super) fn is_carried(&self, stream: u32) -> bool {
         let from = opener(stream);
         let opened_on = self.link(from, other_end(stream, from));
-        opened_on.is_connected && stream >> 12 > opened_on.opened_earlier
+        opened_on.is_connected
+            && stream >> 12 > opened_on.opened_earlier[usize::from(lane(stream).0)].into()
     }
 
     pub(super) fn stall(&mut self, from: u8, to: u8) {
@@ -165,10 +175,12 @@ impl Cluster {
         link.packets.retain(|packet| !packet.is_withheld(from));
     }
 
-    /// Returns the request ID for the latest stream of a link. Those of a node and its clone differ, as random ones do.
-    fn ruid(&self, from: u8, to: u8) -> u32 {
+    /// Returns the request ID for the latest stream of a lane. It collides with those of other nodes, but those of a node
+    /// and its clone differ, as random ones do.
+    fn ruid(&self, from: u8, to: u8, lane: Lane) -> u32 {
         let is_clone = self.host(from).store.overlay != from;
-        self.link(from, to).opened | u32::from(is_clone) << 31
+        let serial = self.link(from, to).opened[usize::from(lane.0)];
+        u32::from(is_clone) << 31 | u32::from(serial) << 4 | u32::from(lane.0)
     }
 
     /// Removes the oldest packet of a lane.
@@ -188,7 +200,12 @@ impl Cluster {
         match packet {
             Packet::Open(opening) => self.finish_opening(from, opening, witnessed),
             Packet::Message(stream, message) => {
-                self.input(to, Input::Message { stream, message }, witnessed)
+                let fingerprints = match &message {
+                    Message::Offer { fingerprints, .. } => fingerprints.clone(),
+                    _ => Vec::new(),
+                };
+                self.input(to, Input::Message { stream, message }, witnessed)?;
+                self.check_wanted_versions(to, from, stream, &fingerprints)
             }
             Packet::End(stream, reason) => {
                 self.input(to, Input::Ended { stream, reason }, witnessed)
@@ -207,14 +224,9 @@ impl Cluster {
         if !link.is_connected || connection_number(peer, link.connections) != opening.connection {
             return self.input(node, Input::Unopened(opening), witnessed);
         }
-        let stream = self.open(
-            node,
-            peer,
-            Lane::of(opening.opener),
-            opening.protocol(),
-            witnessed,
-        )?;
-        let ruid = self.ruid(node, peer);
+        let lane = Lane::of(opening.opener);
+        let stream = self.open(node, peer, lane, opening.protocol(), witnessed)?;
+        let ruid = self.ruid(node, peer, lane);
         self.input(
             node,
             Input::Opened {
@@ -223,7 +235,8 @@ impl Cluster {
                 ruid,
             },
             witnessed,
-        )
+        )?;
+        self.check_name(node, stream)
     }
 
     /// Ends the wait for a packet that does not arrive.
@@ -265,8 +278,9 @@ impl Cluster {
         protocol: Protocol,
         witnessed: &mut Witnessed,
     ) -> Result<u32, Violation> {
-        self.link_mut(from, to).opened += 1;
-        let stream = stream_id(self.link(from, to).opened, lane, from, to);
+        let serial = &mut self.link_mut(from, to).opened[usize::from(lane.0)];
+        *serial += 1;
+        let stream = stream_id((*serial).into(), lane, from, to);
         self.input(
             to,
             Input::Accepted {
@@ -372,7 +386,8 @@ impl Cluster {
         if host.store.contents.is_repairing() {
             self.link_mut(node, peer).promised = promised;
         }
-        self.input(node, Input::Connected(connection), witnessed)
+        self.input(node, Input::Connected(connection), witnessed)?;
+        self.check_kept_cursors(node, peer, number)
     }
 
     /// Tells a node that its oldest broken connection to a peer is gone.
@@ -472,7 +487,7 @@ impl Cluster {
         request: Request,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        let ruid = self.link(from, to).opened;
+        let ruid = self.ruid(from, to, Lane::LIVE);
         let next = self.host(to).store.contents.cursors[1] + 1;
         let pull = |bin, from, to, bits: &'static [u8]| {
             vec![

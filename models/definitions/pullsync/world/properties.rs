@@ -1,4 +1,4 @@
-//! The properties of `pullsync/walks`, and the checks that compare two nodes.
+//! The properties of a cluster, and the checks that compare two nodes.
 
 use std::ops::Range;
 
@@ -6,8 +6,9 @@ use concord_systems::pullsync::Chunk;
 use concord_systems::pullsync::puller::Worker;
 
 use super::Cluster;
+use super::host::has_cursors;
 use super::network::{host_of, opener, other_end};
-use super::space::{BINS, Names, order};
+use super::space::{BINS, Names, order, show_peer};
 use crate::cluster::letter;
 use crate::comparisons::comparison;
 use crate::world::{Requirement, Violation, require};
@@ -44,7 +45,7 @@ pub(super) const REQUESTS_MISSING_ONLY: Requirement = Requirement {
     name: "requests_missing_only",
     ids: "fetched_once wanted_subset_offered",
     statement: comparison!(
-        "A puller requests only unsealed IDs, and wants no offered chunk twice."
+        "A puller requests only unsealed IDs, and wants no offered chunk twice, nor a version that it holds."
     ),
 };
 pub(super) const EXCHANGE_OUTCOME: Requirement = Requirement {
@@ -97,7 +98,8 @@ pub(super) const REGISTRY_EXACT: Requirement = Requirement {
     name: "registry_exact",
     ids: "registry_exact no_leaked_handler",
     statement: comparison!(
-        "A server keeps exactly the running handlers and the latest unmatched cancels."
+        "A server keeps exactly the running handlers and the latest unmatched cancels, and has the streams \
+        of a forgotten peer dropped."
     ),
 };
 pub(super) const CODEC_ROUND_TRIP: Requirement = Requirement {
@@ -130,7 +132,8 @@ pub(super) const UPLOADS_NOT_EVICTED: Requirement = Requirement {
 pub(super) const LAST_COPY_KEPT: Requirement = Requirement {
     name: "last_copy_kept",
     ids: "last_copy_kept",
-    statement: "An eviction deletes a chunk only while a peer holds its payload as an upload.",
+    statement: "An eviction deletes a chunk only while a peer holds its payload as an upload, and lists the \
+        requested chunks that stay.",
 };
 pub(super) const SLOW_PEER_ISOLATED: Requirement = Requirement {
     name: "slow_peer_isolated",
@@ -143,6 +146,12 @@ pub(super) const FETCHED_FROM_ONE_PEER: Requirement = Requirement {
     ids: "fetched_from_one_peer",
     statement: "A puller wants a chunk that another peer is delivering only after it has waited for that peer.",
 };
+pub(super) const NAMES_IDENTIFY_PROCESSES: Requirement = Requirement {
+    name: "names_identify_processes",
+    ids: "",
+    statement: "A node uses a new stream only under the name of the process at its other end, even if a clone has \
+        connected since the stream was requested.",
+};
 pub(super) const VERSIONS_CONVERGE: Requirement = Requirement {
     name: "versions_converge",
     ids: "versions_converge",
@@ -152,8 +161,8 @@ pub(super) const VERSIONS_CONVERGE: Requirement = Requirement {
 pub(super) const CHUNKS_SURVIVE: Requirement = Requirement {
     name: "chunks_survive",
     ids: "",
-    statement: "A restart or a power loss changes no ID. A rebuilt store indexes its intact chunks, and reports the \
-        others as lost until they return or are given up.",
+    statement: "Chunks, IDs and epochs are durable at the end of each step, and a restart changes no ID. A rebuilt \
+        store indexes its intact chunks, and reports the others as lost until they return or are given up.",
 };
 pub(super) const REPAIR_RESTORES: Requirement = Requirement {
     name: "repair_restores",
@@ -195,6 +204,7 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     LAST_COPY_KEPT,
     FETCHED_FROM_ONE_PEER,
     SLOW_PEER_ISOLATED,
+    NAMES_IDENTIFY_PROCESSES,
     CHUNKS_SURVIVE,
     REPAIR_RESTORES,
 ];
@@ -227,6 +237,44 @@ impl Cluster {
                     letter(peer)
                 );
             }
+        }
+        Ok(())
+    }
+
+    /// Checks the sets for a peer that has just connected, if the node goes on with the cursors that it has.
+    pub(super) fn check_kept_cursors(
+        &self,
+        node: u8,
+        peer: u8,
+        connection: u64,
+    ) -> Result<(), Violation> {
+        let host = self.host(node);
+        // A closed node ignores its topology, and pulls nothing (spec 8.4).
+        if host.core().server().is_closed() {
+            return Ok(());
+        }
+        for (name, _) in host.process.peers().filter(|(_, own)| *own == connection) {
+            if has_cursors(host.core(), name) {
+                self.check_seals(node, name, peer, 0..BINS)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks a stream that a node has just opened (spec 9.6).
+    pub(super) fn check_name(&self, node: u8, stream: u32) -> Result<(), Violation> {
+        let host = self.host(node);
+        let peer = other_end(stream, node);
+        if let Some(open) = host.streams.open.get(&stream) {
+            let mut names = host.process.peers();
+            require!(
+                NAMES_IDENTIFY_PROCESSES,
+                names.any(|(name, connection)| name == open.peer && host_of(connection) == peer),
+                "{} takes its stream to {} for one to {}",
+                letter(node),
+                letter(peer),
+                show_peer(open.peer)
+            );
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use concord_systems::map::FlatMap;
 use concord_systems::pullsync::epoch::Epoch;
+use concord_systems::pullsync::error::Reason;
 use concord_systems::pullsync::message::{Exchanged, Failure, Purpose};
 use concord_systems::pullsync::puller::{Range, Worker, WorkerState};
 use concord_systems::pullsync::{Input, Message, Mode, Output};
@@ -254,6 +255,20 @@ impl Pulling {
                     };
                     let is_cancelled = exchange.check_report(report, seen)?;
                     cancels += u32::from(is_cancelled);
+                    witnessed.record("exchange_cancelled", is_cancelled);
+                    witnessed.record(
+                        "chunks_pulled",
+                        report.result.is_ok() && !exchange.kept.is_empty(),
+                    );
+                    witnessed.record(
+                        "chunk_withheld",
+                        report.result == Err(Failure::Broken(Reason::Eof)),
+                    );
+                    let sealed = seen.store.contents.sealed(report.peer, report.bin);
+                    witnessed.record(
+                        "sealed_around_gap",
+                        sealed.last() > Some(&(sealed.len() as u64)),
+                    );
                     witnessed.record(
                         "partial_page_stored",
                         exchange.due == Some(Ending::Broken) && !exchange.kept.is_empty(),

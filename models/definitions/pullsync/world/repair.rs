@@ -1,5 +1,7 @@
 //! Checks a process's searches for lost chunks (spec 9.7).
 
+use concord_systems::pullsync::process::repair::Missing;
+
 use super::Cluster;
 use super::properties::REPAIR_RESTORES;
 use super::space::bin_at;
@@ -36,7 +38,14 @@ impl Cluster {
     }
 
     /// Checks a node whose repair has ended.
-    pub(super) fn check_repaired(&self, node: u8) -> Result<(), Violation> {
+    pub(super) fn check_repaired(&self, node: u8, missing: Missing) -> Result<(), Violation> {
+        let lost = self.host(node).store.contents.count_lost();
+        require!(
+            REPAIR_RESTORES,
+            missing.chunks == lost,
+            "{} reports {missing:?}, but lacks {lost} listed chunks",
+            letter(node)
+        );
         let awaited = &self.host(node).awaited;
         require!(
             REPAIR_RESTORES,

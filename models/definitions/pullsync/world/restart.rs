@@ -5,8 +5,8 @@ use std::num::NonZeroU64;
 use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::limits::EPOCHS;
 use concord_systems::pullsync::process::repair::{self, LostChunks};
-use concord_systems::pullsync::process::{Options, rebuild, store};
-use concord_systems::pullsync::{Process, Settings};
+use concord_systems::pullsync::process::{Input, Options, rebuild, store};
+use concord_systems::pullsync::{Chunk, Process, Settings};
 
 use super::Cluster;
 use super::action::{Loss, Restart};
@@ -16,7 +16,7 @@ use super::space::{FOREIGN_BATCH, Names, batches};
 use super::store::{Access, Store};
 use super::tables::{Contents, Damaged};
 use crate::shared::Shared;
-use crate::world::{Violation, require};
+use crate::world::{Violation, Witnessed, require};
 
 impl Cluster {
     /// Replaces a node's process. Its peers have yet to notice that their connections are gone.
@@ -24,6 +24,8 @@ impl Cluster {
         self.drop_links(node);
         let peers = self.nodes();
         let peers = Vec::from_iter(peers.filter(|peer| self.link(node, *peer).is_reachable));
+        // Nodes may share one list of peers, so every other one has itself at the end of its list.
+        let lists_itself = node % 2 == 1;
         let host = &mut *self.hosts[usize::from(node)];
         let before = host.store.contents.clone();
         host.stop(restart)?;
@@ -46,7 +48,7 @@ impl Cluster {
             };
             let options = Options {
                 depth: host.process.depth(),
-                peers: peers.len(),
+                peers: peers.len() + usize::from(lists_itself),
                 lost: match restart {
                     Restart::AcceptLoss => LostChunks::GiveUp,
                     _ => LostChunks::Keep,
@@ -63,13 +65,23 @@ impl Cluster {
             }
         }
 
+        let configured = peers.len();
         host.life += 1;
         host.awaited.clone_from(&peers);
         host.configured = peers;
         host.streams = Default::default();
         host.serving = Default::default();
         host.pulling = Default::default();
-        host.store.check_survivors(&before, restart)
+        host.store.check_durable()?;
+        host.store.check_survivors(&before, restart)?;
+        if lists_itself {
+            self.input(
+                node,
+                Input::DialledItself { configured },
+                &mut Witnessed::default(),
+            )?;
+        }
+        Ok(())
     }
 }
 
@@ -167,6 +179,7 @@ impl Store {
         {
             destroyed.insert(address, damaged.entry.is_none());
         }
+        check_rebuilt(&self.contents, &new, damaged.entry.is_some())?;
         self.replace(Shared::new(new));
         self.check_index(&self.contents)
     }
@@ -193,6 +206,15 @@ impl Store {
                 now.index
             ),
         }
+        if restart == Restart::AcceptLoss {
+            require!(
+                CHUNKS_SURVIVE,
+                !now.is_repairing()
+                    && now.count_lost() == 0
+                    && repair::is_lost(&**now, &u8::MAX) == Ok(false),
+                "the store still reports chunks as lost, although they were given up"
+            );
+        }
         self.check_losses()
     }
 
@@ -208,4 +230,33 @@ impl Store {
         }
         Ok(())
     }
+}
+
+/// Checks that a rebuild has kept the intact records, and dropped those that may be stale (spec 3.3).
+fn check_rebuilt(old: &Contents, new: &Contents, has_lost_counters: bool) -> Result<(), Violation> {
+    for Chunk { address, .. } in &new.chunks {
+        require!(
+            CHUNKS_SURVIVE,
+            new.stamps.get(address) == old.stamps.get(address),
+            "the rebuild changes the stamps of chunk {address}"
+        );
+        require!(
+            MATCHES_STORE,
+            new.is_upload(*address) == old.is_upload(*address),
+            "the rebuild changes whether chunk {address} is an upload"
+        );
+    }
+    require!(
+        MATCHES_STORE,
+        has_lost_counters || new.cursors == old.cursors,
+        "the rebuild changes the cursors from {:?} to {:?}",
+        old.cursors,
+        new.cursors
+    );
+    require!(
+        MATCHES_STORE,
+        new.sets.is_empty() && new.epochs.is_empty(),
+        "the rebuild keeps interval sets or epochs"
+    );
+    Ok(())
 }

@@ -43,7 +43,6 @@ pub(super) struct Names;
 
 impl Space for Names {
     const BINS: u8 = BINS;
-    const HAS_FINGERPRINTS: bool = true;
 
     type Peer = u8;
     type Address = u8;

@@ -13,7 +13,9 @@ use concord_systems::pullsync::{
 
 use super::action::{Damage, Fault, Operation};
 use super::host::Oracles;
-use super::properties::{IDS_UNIQUE, INTERVALS_NORMAL, MATCHES_STORE};
+use super::properties::{
+    CHUNKS_SURVIVE, IDS_UNIQUE, INTERVALS_NORMAL, MATCHES_STORE, UPLOADS_NOT_EVICTED,
+};
 use super::space::{CORRUPT, Names, OVERSIZED, batch, bin_at, is_valid, stamp_of};
 use super::tables::{Contents, Refusal, Sealed};
 use super::versions::Summary;
@@ -97,6 +99,17 @@ impl Store {
         self.accepted_batches >> batch & 1 == 1
     }
 
+    /// Checks that a power loss would take back nothing that the node may have revealed.
+    pub(super) fn check_durable(&self) -> Result<(), Violation> {
+        let synced = self.synced.as_ref();
+        require!(
+            CHUNKS_SURVIVE,
+            !synced.is_some_and(|synced| self.contents.differs_visibly(synced)),
+            "a write of chunks or epochs is not synced at the end of its step"
+        );
+        Ok(())
+    }
+
     /// Checks the pull index, given the contents before the latest transaction.
     pub(super) fn check_index(&self, before: &Contents) -> Result<(), Violation> {
         let now = &self.contents;
@@ -137,6 +150,14 @@ impl Store {
             mode == Mode::Cache || chunks.iter().all(is_entered),
             "one of {chunks:?} gets no ID"
         );
+        for Chunk { address, .. } in chunks {
+            require!(
+                UPLOADS_NOT_EVICTED,
+                self.contents.is_upload(*address)
+                    || !self.contents.history.uploads.contains(address),
+                "the upload of chunk {address} is marked as evictable"
+            );
+        }
         let mut reference = Records::of(before);
         let mut expected = Vec::new();
         let is_grouped = mode == Mode::Sync;

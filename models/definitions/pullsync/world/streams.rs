@@ -23,7 +23,7 @@ pub(super) struct Streams {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Stream {
     /// The name under which the core knows the other end.
-    peer: u8,
+    pub(super) peer: u8,
     /// The bin and the range that the peer has requested.
     request: Option<(u8, u64, u64)>,
     pub(super) has_want: bool,
@@ -33,10 +33,10 @@ pub(super) struct Stream {
     /// The bin that the node has requested.
     pulled: Option<u8>,
     /// The chunks that the peer has offered, and the topmost ID of that offer.
-    offered: Vec<u8>,
-    topmost: u64,
+    pub(super) offered: Vec<u8>,
+    pub(super) topmost: u64,
     /// The chunks that the node has wanted. It stores them when the stream ends.
-    wanted: Vec<u8>,
+    pub(super) wanted: Vec<u8>,
     /// The chunks that the node has wanted, and has not received.
     awaited: Vec<u8>,
 }

@@ -76,6 +76,25 @@ impl Contents {
         self.loss_records[LossRecord::Repairing as usize].is_some()
     }
 
+    /// Returns the number of chunks that are listed as lost, and have not returned.
+    pub(super) fn count_lost(&self) -> u64 {
+        let lost = self.lost.iter().flatten();
+        lost.filter(|lost| self.chunk(**lost).is_none()).count() as u64
+    }
+
+    /// Returns whether peers and clients could tell two files apart. The loss of any other write only repeats work.
+    pub(super) fn differs_visibly(&self, other: &Self) -> bool {
+        self.chunks != other.chunks
+            || self.stamps != other.stamps
+            || self.index != other.index
+            || self.cursors != other.cursors
+            || self.epochs != other.epochs
+            || self
+                .chunks
+                .iter()
+                .any(|chunk| self.is_upload(chunk.address) && !other.is_upload(chunk.address))
+    }
+
     /// Returns the IDs and addresses of a bin from the ID `from` on, in ascending order.
     pub(super) fn entries_from(&self, bin: u8, from: u64) -> impl Iterator<Item = (u64, u8)> {
         let entries = self.index.iter_from(&(bin, from));

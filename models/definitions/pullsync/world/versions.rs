@@ -3,12 +3,15 @@
 use std::fmt::{self, Display};
 
 use concord_systems::pullsync::Chunk;
+use concord_systems::pullsync::store::fingerprints;
 
 use super::Cluster;
+use super::properties::REQUESTS_MISSING_ONLY;
 use super::space::{Names, batch, bin_at, is_valid, order, serial};
-use super::store::Store;
+use super::store::{Access, Store};
 use super::tables::Contents;
 use crate::cluster::letter;
+use crate::world::{Violation, require};
 
 /// A payload, with the highest serial of each batch that has paid for its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,6 +95,41 @@ impl Cluster {
             && order(self.host(node).store.overlay, server.overlay) >= depth
             && bin_at(server.overlay, address) >= depth
             && !server.is_bad(address)
+    }
+
+    /// Checks that a node has wanted no version that it holds, from an offer of `peer` with these fingerprints.
+    pub(super) fn check_wanted_versions(
+        &self,
+        node: u8,
+        peer: u8,
+        stream: u32,
+        offered: &[u64],
+    ) -> Result<(), Violation> {
+        let [own, theirs] = [node, peer].map(|host| &self.host(host).store);
+        let Some(open) = self.host(node).streams.open.get(&stream) else {
+            return Ok(());
+        };
+        for (address, fingerprint) in open.offered.iter().zip(offered) {
+            let held = own.contents.indexed_version(*address);
+            if open.wanted.contains(address)
+                && held.is_some()
+                && held == theirs.contents.indexed_version(*address)
+                && own.damage.or(theirs.damage).is_none()
+            {
+                // The peer may have offered an earlier version.
+                let current = fingerprints(
+                    &Access::new(&mut theirs.clone(), &mut Vec::new()),
+                    &[*address],
+                );
+                require!(
+                    REQUESTS_MISSING_ONLY,
+                    current != Ok(vec![*fingerprint]),
+                    "{} wants chunk {address}, although it holds the offered version",
+                    letter(node)
+                );
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn versions_converge(&self) -> Result<(), String> {

@@ -1,4 +1,4 @@
-//! The view of `pullsync/walks`.
+//! The view of a cluster.
 
 use super::Cluster;
 use super::action::{Action, Call, Restart};
@@ -50,7 +50,7 @@ fn call_events(node: usize, call: Call, events: &mut Events) {
     match call {
         Upload(_) | UploadForeign | UploadInvalid | UploadZero | UploadPaidTwice | PutLatest(_)
         | Restamp(_) | Republish(..) => events.at(node, Event::Upload),
-        Revert(_) | Mistake => {
+        Revert(_) | Mistake | EvictUploaded => {
             events.at(node, Event::Upload);
             events.at(node, Event::Delete);
         }

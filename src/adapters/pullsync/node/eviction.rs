@@ -2,11 +2,11 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::mpsc::{self, Sender};
+use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::Duration;
 
 use concord_systems::pullsync::Address;
-use concord_systems::pullsync::eviction::{self, Confirmations};
+use concord_systems::pullsync::eviction::{self, Eviction};
 use concord_systems::pullsync::limits::HASH_SIZE;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
@@ -23,9 +23,9 @@ const RECORD: usize = HASH_SIZE + size_of::<u64>();
 
 type Candidate = eviction::Candidate<Address>;
 
-/// Asks all connected peers at once. Returns when every candidate is confirmed, or each peer has answered or failed.
-pub(super) fn gather(shared: &Shared, confirmations: &mut Confirmations<Address>) {
-    let candidates = Arc::<[_]>::from_iter(confirmations.unconfirmed().iter().copied());
+/// Asks all connected peers at once, and returns their confirmations. These end once each peer has answered or failed.
+pub(super) fn ask_peers(shared: &Shared, eviction: &Eviction<Address>) -> Receiver<Candidate> {
+    let candidates = Arc::<[_]>::from_iter(eviction.candidates());
     let patience = shared.limits.bounds.patience;
     let (sender, kept) = mpsc::channel();
     for opener in locked(&shared.openers).values() {
@@ -37,12 +37,7 @@ pub(super) fn gather(shared: &Shared, confirmations: &mut Confirmations<Address>
         );
         shared.runtime.spawn(boxed(asking));
     }
-    drop(sender);
-    while !confirmations.unconfirmed().is_empty()
-        && let Ok(candidate) = kept.recv()
-    {
-        confirmations.confirm(&candidate);
-    }
+    kept
 }
 
 /// Sends the candidates that one peer keeps to `kept`. A peer that fails or is late confirms no further ones.
@@ -94,8 +89,7 @@ async fn answer_page(shared: &Shared, stream: &mut Stream) -> io::Result<()> {
                 address: Address(*record.first_chunk().expect("a record has an address")),
                 fingerprint: u64::from_be_bytes(*record.last_chunk().expect("and a fingerprint")),
             };
-            // A chunk that cannot be read is no copy to rely on.
-            u8::from(eviction::keeps(store, &candidate).unwrap_or(false))
+            u8::from(eviction::keeps(store, &candidate))
         }))
     });
     stream.write_all(&answers).await?;

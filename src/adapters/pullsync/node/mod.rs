@@ -26,13 +26,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use concord_systems::pullsync::eviction::Confirmations;
+use concord_systems::pullsync::eviction::Eviction;
 use concord_systems::pullsync::process::repair::{LostChunks, Missing};
 use concord_systems::pullsync::process::{self, Listing, Process};
-use concord_systems::pullsync::shell::{self, Shell, Undone};
+use concord_systems::pullsync::shell::{Shell, Undone};
 use concord_systems::pullsync::store::Placed;
 use concord_systems::pullsync::{
-    Address, Batches, Chunk, Mode, Real, Settings, StoreError, Strategies, limits,
+    Address, Batches, Chunk, Mode, Real, Settings, StoreError, limits,
 };
 use thiserror::Error;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -301,7 +301,6 @@ impl Node {
             max_page: limits.max_page,
             pending_cancels: limits.pending_cancels,
             verifier: config.batches,
-            strategies: Strategies::CORRECT,
         };
         let start = process::Options {
             depth: config.depth,
@@ -318,7 +317,7 @@ impl Node {
         }
         let listener = Arc::clone(&tell);
         store.on_damage(move |damage| listener(Event::Store(integrity::Event::Stopped(damage))));
-        let (shell, driver) = Shell::new(process, store, shell::Strategies::CORRECT);
+        let (shell, driver) = Shell::new(process, store);
         let shared = Arc::new(Shared {
             shell,
             overlay: config.overlay,
@@ -446,10 +445,9 @@ impl Requests {
     /// If the storage fails. The interval sets are deleted before any chunk, and some chunks may remain.
     pub fn evict(&self, addresses: Vec<Address>) -> Result<Vec<Address>, Undone> {
         let shell = &self.0.shell;
-        let mut confirmations = shell.inspect(|_, store| Confirmations::new(store, &addresses))?;
-        eviction::gather(&self.0, &mut confirmations);
-        let uploaded = shell.evict(confirmations.confirmed())?;
-        Ok(confirmations.skipped(&uploaded))
+        let eviction = shell.inspect(|_, store| Eviction::new(store, &addresses))?;
+        let kept = eviction::ask_peers(&self.0, &eviction);
+        eviction.finish(kept, |confirmed| shell.evict(confirmed))
     }
 
     /// Sets the node's depth. Bins below it are not pulled.

@@ -5,7 +5,6 @@
 
 mod bits;
 mod blocks;
-pub mod faulty;
 mod form;
 mod iterators;
 mod list;
@@ -207,7 +206,7 @@ impl IntervalSet {
         self.start
     }
 
-    /// Returns whether the ranges are canonical, which holds unless faulty code built the set. O(n).
+    /// Returns whether the ranges are canonical, as they are after every operation. O(n).
     pub fn is_canonical(&self) -> bool {
         let mut least = Some(self.start);
         self.ranges().all(|(from, to)| {

@@ -75,10 +75,10 @@ pub(super) fn decode_canonical(text: &[u8]) -> Result<IntervalSet, Box<dyn Error
 }
 
 /// A field's index, and its parsed range.
-pub(super) type Field = (usize, Result<(u64, u64), ParseError>);
+type Field = (usize, Result<(u64, u64), ParseError>);
 
 /// Parses the start limit, and returns it with an iterator over the range fields.
-pub(super) fn fields(text: &[u8]) -> Result<(u64, impl Iterator<Item = Field>), ParseError> {
+fn fields(text: &[u8]) -> Result<(u64, impl Iterator<Item = Field>), ParseError> {
     let mut fields = text.split(|byte| *byte == b';').enumerate();
     let start = fields.next().and_then(|(_, start)| number(start));
     let start = start.ok_or(ParseError::Start { field: 0 })?;

@@ -11,7 +11,6 @@ use serde::Serialize;
 
 use super::{Node, Running};
 use crate::space::Space;
-use crate::strategy::Overlap;
 
 /// The number of timer periods without progress after which an exchange fetches the awaited chunks itself.
 const TIMEOUT_PERIODS: usize = 4;
@@ -49,9 +48,8 @@ impl<S: Space> Node<S> {
 
     /// Returns the exchanges that an offer of `peer` must take into account.
     fn rivals(&self, peer: S::Peer) -> impl Iterator<Item = &Running<S>> {
-        let is_heeded = self.how().overlap == Overlap::Deferred;
         let exchanges = self.exchanges.values();
-        exchanges.filter(move |other| is_heeded && other.peer != peer)
+        exchanges.filter(move |other| other.peer != peer)
     }
 
     /// Returns those of `hashes` that the node has wanted from another peer than `peer`, and has not stored yet.

@@ -1,7 +1,6 @@
 //! A node: a server, a puller and their running exchanges, on top of a storage.
 
 mod deferral;
-mod faulty;
 mod pull;
 mod serve;
 
@@ -14,13 +13,11 @@ use serde::Serialize;
 
 use super::error::{Reason, StoreError};
 use super::exchange::Exchange;
-use super::interval::IntervalSet;
 use super::message::{Input, Message, Output, Protocol};
 use super::puller::{Puller, Range, Worker};
 use super::server::{HandlerState, Server};
 use super::space::{Chunk, Space};
 use super::store::{Mode, Placed, Storage, Timer};
-use super::strategy::{Eviction, SecondClose, Strategies};
 use super::version::refuse_superseded;
 use super::wire::Kind;
 
@@ -40,7 +37,6 @@ pub struct Settings<S: Space> {
     pub pending_cancels: usize,
     /// The verifier for the stamps of delivered chunks.
     pub verifier: S::Verifier,
-    pub strategies: Strategies,
 }
 
 /// The volatile state of a node. Its durable state is the [`Storage`] passed to each step.
@@ -62,8 +58,6 @@ pub struct Node<S: Space> {
     fetches: SortedMap<S::Stream, S::Peer>,
     /// Incoming streams whose first message has not arrived.
     accepted: SortedMap<S::Stream, (S::Peer, Protocol)>,
-    /// Whether the node has crashed. Faulty variants only (D33).
-    halted: bool,
 }
 
 /// Identifies a worker by peer, bin and kind.
@@ -80,8 +74,6 @@ pub struct Running<S: Space> {
     pub worker: Worker,
     /// The exchange's state.
     pub exchange: Exchange<S>,
-    /// The interval set at the start of the exchange. Faulty variants only (D35).
-    early: Option<IntervalSet>,
     /// The offer, while its answer waits for other peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     deferred: Option<Box<Unanswered<S>>>,
@@ -124,17 +116,15 @@ impl<S: Space> Node<S> {
         if settings.max_page > LARGEST_PAGE {
             Arc::make_mut(&mut settings).max_page = LARGEST_PAGE;
         }
-        let how = settings.strategies;
         Self {
-            server: Server::new(settings.max_page, settings.pending_cancels, how),
-            puller: Puller::new(settings.bins, how),
+            server: Server::new(settings.max_page, settings.pending_cancels),
+            puller: Puller::new(settings.bins),
             settings,
             opening: SortedMap::new(),
             exchanges: SortedMap::new(),
             asked: SortedSet::new(),
             fetches: SortedMap::new(),
             accepted: SortedMap::new(),
-            halted: false,
         }
     }
 
@@ -153,9 +143,6 @@ impl<S: Space> Node<S> {
 
     /// Handles one input, using the storage and the output sink of `host`.
     pub(super) fn take(&mut self, host: &mut impl Host<S>, input: Input<S>) {
-        if self.halted {
-            return;
-        }
         match input {
             Input::Put { mode, chunks } => self.put(host, mode, &chunks),
             Input::Delete { address } => {
@@ -170,7 +157,7 @@ impl<S: Space> Node<S> {
                 stream,
                 ruid,
             } => self.opened(host, peer, purpose, stream, ruid),
-            Input::Unopened { peer, purpose } => self.unopened(host, peer, purpose),
+            Input::Unopened { peer, purpose } => self.unopened(peer, purpose),
             Input::Accepted {
                 peer,
                 stream,
@@ -244,12 +231,8 @@ impl<S: Space> Node<S> {
     /// Returns whether repeating the last topology change would retry anything: a failed worker, or a tracked peer with
     /// neither cursors nor a running fetch.
     pub fn has_retries(&self) -> bool {
-        let down = self.halted || self.server.is_closed();
-        !down && (self.puller.has_restarts() || !self.to_fetch().is_empty())
-    }
-
-    fn how(&self) -> &Strategies {
-        &self.settings.strategies
+        !self.server.is_closed()
+            && (self.puller.has_restarts() || self.unfetched().next().is_some())
     }
 
     /// Stores chunks for a local caller, and wakes waiting handlers.
@@ -302,11 +285,10 @@ impl<S: Space> Node<S> {
         if self.exchanges.contains(&stream) {
             return self.end_early(host, stream, reason);
         }
-        if let Some(peer) = self.fetches.remove(&stream) {
-            reset_unless_reset(host, stream, reason);
-            return faulty::fetch_next(self, host, peer);
-        }
-        if self.accepted.remove(&stream).is_some() || self.stop_serving(stream, reason) {
+        if self.fetches.remove(&stream).is_some()
+            || self.accepted.remove(&stream).is_some()
+            || self.stop_serving(stream, reason)
+        {
             reset_unless_reset(host, stream, reason);
         }
     }
@@ -318,18 +300,13 @@ impl<S: Space> Node<S> {
         }
         self.accepted.retain(|_, (other, _)| *other != peer);
         self.stop_pulling(host, |place| place.0 == peer, Cause::Gone);
-        let fetches = self.fetches.len() + self.asked.len();
         self.fetches.retain(|_, other| *other != peer);
         self.asked.remove(&peer);
-        if self.fetches.len() + self.asked.len() < fetches {
-            faulty::fetch_next(self, host, peer);
-        }
     }
 
     /// Closes the node, cancelling all handlers and exchanges (spec 8.4).
     fn close(&mut self, host: &mut impl Host<S>) {
         if self.server.is_closed() {
-            self.halted = self.how().second_close == SecondClose::Fatal;
             return;
         }
         for stream in self.server.close() {
@@ -355,9 +332,6 @@ impl<S: Space> Node<S> {
     /// Evicts chunks, deletes all interval sets, since they cover these chunks, and restarts the workers (spec 9.5).
     /// The sets are deleted first, so a crash can leave chunks without sets, but never the reverse.
     fn evict(&mut self, host: &mut impl Host<S>, addresses: &[S::Address]) {
-        if self.how().eviction == Eviction::Kept {
-            return delete(host, addresses);
-        }
         if let Err(error) = host.storage().reset_intervals(None, None) {
             return host.emit(Output::Evicted(Err(error)));
         }

@@ -3,15 +3,14 @@
 use concord_base::map::SortedSet;
 
 use super::deferral::Unanswered;
-use super::{Host, Node, Running, WorkerKey, failed, faulty, reset_unless_reset};
+use super::{Host, Node, Running, WorkerKey, failed, reset_unless_reset};
 use crate::epoch::Epoch;
-use crate::error::{ExchangeError, Reason, SealError, StoreError};
+use crate::error::{ExchangeError, Reason, StoreError};
 use crate::exchange::{Complete, Exchange};
 use crate::message::{Exchanged, Failure, Message, Output, Purpose};
-use crate::puller::{Neighbour, Outcome, Range, Start, seal, seal_in};
+use crate::puller::{Neighbour, Outcome, Range, Start, seal};
 use crate::space::{Chunk, Delivery, Space};
 use crate::store::{Mode, Storage as _};
-use crate::strategy::{BadPage, Eviction, Hook, PutError};
 use crate::version::has_offered;
 
 /// Why an exchange is aborted.
@@ -44,7 +43,6 @@ impl<S: Space> Node<S> {
         let former = self.puller.depth();
         // The sets are deleted first, because the puller computes the workers' first ranges from them.
         if depth < former
-            && self.how().eviction == Eviction::Reset
             && let Err(error) = host.storage().reset_intervals(None, Some(former))
         {
             return host.emit(failed(error));
@@ -58,7 +56,7 @@ impl<S: Space> Node<S> {
         };
         self.stop_pulling(host, ends, Cause::Stopped);
         self.stop_fetching(host, |peer| changed.drop.contains(peer));
-        self.ask(host, self.to_fetch());
+        self.fetch_cursors(host);
         self.open(host, changed.start);
     }
 
@@ -106,12 +104,10 @@ impl<S: Space> Node<S> {
     }
 
     /// Handles a stream that could not be opened. No request ID was sent, so no cancel is needed (spec 7, rule 2).
-    pub(super) fn unopened(&mut self, host: &mut impl Host<S>, peer: S::Peer, purpose: Purpose) {
+    pub(super) fn unopened(&mut self, peer: S::Peer, purpose: Purpose) {
         match purpose {
             Purpose::Fetch => {
-                if self.asked.remove(&peer).is_some() {
-                    faulty::fetch_next(self, host, peer);
-                }
+                self.asked.remove(&peer);
             }
             Purpose::Pull { bin, worker, range } => {
                 if self.opening.get(&(peer, bin, worker)) != Some(&range) {
@@ -119,7 +115,6 @@ impl<S: Space> Node<S> {
                 }
                 self.opening.remove(&(peer, bin, worker));
                 self.puller.worker_done(peer, bin, worker, Outcome::Failed);
-                faulty::cancel_unopened(host, peer, self.how().unopened);
             }
             Purpose::Cancel { .. } => {}
         }
@@ -138,20 +133,10 @@ impl<S: Space> Node<S> {
         };
         host.emit(Output::Finish { stream });
         let storage = host.storage();
-        match self
-            .puller
-            .cursors_since(storage, peer, Some(cursors), epochs)
-        {
+        match self.puller.cursors(storage, peer, Some(cursors), epochs) {
             Ok(arrived) => self.open(host, arrived.start),
             Err(error) => host.emit(Output::Failed(error)),
         }
-        faulty::fetch_next(self, host, peer);
-    }
-
-    /// Returns the tracked peers whose cursors should be fetched now, in ascending order.
-    pub(super) fn to_fetch(&self) -> Vec<S::Peer> {
-        let room = faulty::room_for_fetches(self);
-        self.unfetched().take(room).collect()
     }
 
     /// Returns the tracked peers with neither cursors nor a running fetch, in ascending order.
@@ -161,13 +146,9 @@ impl<S: Space> Node<S> {
         unknown.filter(move |peer| !self.asked.contains(peer) && !is_fetched(peer))
     }
 
-    /// Requests a stream to each of these peers, on which to fetch its cursors.
-    pub(super) fn ask(
-        &mut self,
-        host: &mut impl Host<S>,
-        peers: impl IntoIterator<Item = S::Peer>,
-    ) {
-        for peer in peers {
+    /// Requests a stream to each peer whose cursors are missing, all at once so that a silent peer delays no other.
+    fn fetch_cursors(&mut self, host: &mut impl Host<S>) {
+        for peer in Vec::from_iter(self.unfetched()) {
             self.asked.insert(peer, ());
             let purpose = Purpose::Fetch;
             host.emit(Output::Open { peer, purpose });
@@ -214,13 +195,8 @@ impl<S: Space> Node<S> {
         stream: S::Stream,
         ruid: u32,
     ) {
-        let opened = Exchange::open(bin.into(), range.from, range.to, ruid);
-        let opened = opened.map_err(Failure::Argument).and_then(|opened| {
-            let early = faulty::read_early(host.storage(), &peer, bin, self.how().sealing)?;
-            Ok((opened, early))
-        });
-        let failure = match opened {
-            Ok(((exchange, messages), early)) => {
+        let error = match Exchange::open(bin.into(), range.from, range.to, ruid) {
+            Ok((exchange, messages)) => {
                 for message in messages {
                     host.emit(Output::Send { stream, message });
                 }
@@ -229,14 +205,13 @@ impl<S: Space> Node<S> {
                     bin,
                     worker,
                     exchange,
-                    early,
                     deferred: None,
                     is_partial: false,
                 };
                 self.exchanges.insert(stream, running);
                 return;
             }
-            Err(failure) => failure,
+            Err(error) => error,
         };
         host.emit(Output::Reset { stream });
         self.puller.worker_done(peer, bin, worker, Outcome::Failed);
@@ -248,7 +223,7 @@ impl<S: Space> Node<S> {
             range,
             stored: Vec::new(),
             rejected: Vec::new(),
-            result: Err(failure),
+            result: Err(Failure::Argument(error)),
         }));
     }
 
@@ -280,7 +255,7 @@ impl<S: Space> Node<S> {
             is_partial |= is_left;
             Ok(is_held || is_left)
         };
-        let offered = exchange.offer(topmost, &offer.hashes, is_skipped, self.how());
+        let offered = exchange.offer(topmost, &offer.hashes, is_skipped);
         drop(has);
         let offered = match offered {
             Ok(offered) => offered,
@@ -331,12 +306,10 @@ impl<S: Space> Node<S> {
         let Some(running) = self.exchanges.get_mut(&stream) else {
             return;
         };
-        let address = delivery.address;
-        let how = &self.settings.strategies;
         let verifier = &self.settings.verifier;
         let topmost = running.exchange.topmost();
         let has = |address: &S::Address| host.storage().has(address);
-        let delivered = running.exchange.delivery(delivery, has, verifier, how);
+        let delivered = running.exchange.delivery(delivery, has, verifier);
         let delivered = match (delivered, topmost) {
             (Ok(delivered), _) => delivered,
             (Err(error @ ExchangeError::InvalidChunk), Some(topmost)) => {
@@ -344,7 +317,6 @@ impl<S: Space> Node<S> {
             }
             (Err(error), _) => return self.break_off(host, stream, Cause::Error(error)),
         };
-        faulty::receive_early(host, address, &delivered, self.how().hook);
         if let Some(complete) = delivered.complete {
             self.complete(host, stream, complete);
         }
@@ -371,9 +343,6 @@ impl<S: Space> Node<S> {
         let (peer, bin, worker) = running.place();
         let (from, _) = running.exchange.range();
         self.break_off(host, stream, cause);
-        if self.how().bad_page == BadPage::Retried {
-            return;
-        }
         let page = Range { from, to: topmost };
         match self.puller.isolate(host.storage(), peer, bin, worker, page) {
             Ok(starts) => self.open(host, starts),
@@ -401,12 +370,15 @@ impl<S: Space> Node<S> {
             return;
         };
         host.emit(Output::Finish { stream });
+        let (peer, bin, worker) = running.place();
+        let (from, _) = running.exchange.range();
         let is_partial = running.is_partial;
         let result = if is_partial {
             Err(Failure::Postponed)
         } else {
             // Rejected chunks do not prevent the seal. Otherwise one unverifiable stamp would block the bin forever.
-            self.seal(host, &running, topmost).map_err(Failure::Seal)
+            let sealed = seal(host.storage(), &peer, bin, from, topmost);
+            sealed.map(|_| topmost).map_err(Failure::Seal)
         };
         let is_sealed = result.is_ok();
         let end = ExchangeEnd {
@@ -414,7 +386,6 @@ impl<S: Space> Node<S> {
             rejected,
             result,
         };
-        let (peer, bin, worker) = running.place();
         host.emit(Output::Exchanged(running.exchanged(end)));
         if is_sealed {
             return self.go_on(host, (peer, bin, worker), topmost);
@@ -455,7 +426,7 @@ impl<S: Space> Node<S> {
 
     /// Aborts an exchange and cancels its ruid. If the stream broke, the accepted chunks are stored. No range is sealed
     /// (spec 7, rule 8, and 9.4, step 4).
-    pub(super) fn break_off(&mut self, host: &mut impl Host<S>, stream: S::Stream, cause: Cause) {
+    fn break_off(&mut self, host: &mut impl Host<S>, stream: S::Stream, cause: Cause) {
         let Some(mut running) = self.exchanges.remove(&stream) else {
             return;
         };
@@ -471,9 +442,9 @@ impl<S: Space> Node<S> {
         host.emit(Output::Exchanged(running.exchanged(end)));
         // A reset does not reach a handler that is collecting a page, because that handler does not read. A disconnect
         // ends it without a cancel (spec 8.4).
-        let is_gone = matches!(cause, Cause::Gone);
-        if !is_gone && !faulty::is_too_late(&cause, self.how().cancel_deadline) {
-            cancel(host, peer, ruid);
+        if !matches!(cause, Cause::Gone) {
+            let purpose = Purpose::Cancel { ruid };
+            host.emit(Output::Open { peer, purpose });
         }
     }
 
@@ -499,10 +470,8 @@ impl<S: Space> Node<S> {
         let broken = running.exchange.broken();
         let (stored, failure) = match self.store(host, &broken.kept) {
             Ok(stored) => (stored, failure),
-            Err(_) if self.how().put_error == PutError::Hidden => (Vec::new(), failure),
             Err(error) => (Vec::new(), Failure::Exchange(error.into())),
         };
-        faulty::seal_part(self, host, running, broken.topmost);
         ExchangeEnd {
             stored,
             rejected: broken.rejected,
@@ -525,7 +494,7 @@ impl<S: Space> Node<S> {
             .zip(&placed)
             .filter(|(_, placed)| !placed.exists);
         let addresses: Vec<_> = fresh.map(|(chunk, _)| chunk.address).collect();
-        if self.how().hook == Hook::AfterPut && !addresses.is_empty() {
+        if !addresses.is_empty() {
             host.emit(Output::Received { addresses });
         }
         self.wake(host, &placed);
@@ -533,24 +502,6 @@ impl<S: Space> Node<S> {
         // A chunk is kept once for each of its stamps.
         stored.dedup();
         Ok(stored)
-    }
-
-    /// Adds the exchange's range up to `topmost` to the peer's interval set (spec 9.4, step 2).
-    pub(super) fn seal(
-        &self,
-        host: &mut impl Host<S>,
-        running: &Running<S>,
-        topmost: u64,
-    ) -> Result<u64, SealError> {
-        let (peer, bin, how) = (&running.peer, running.bin, self.how());
-        let (from, _) = running.exchange.range();
-        let storage = host.storage();
-        match &running.early {
-            None => seal(storage, peer, bin, from, topmost, how),
-            // Ranges sealed since the early read are lost (D35).
-            Some(set) => seal_in(storage, set.clone(), peer, bin, from, topmost, how),
-        }
-        .map(|_| topmost)
     }
 
     /// Stops the workers that `ends` selects (spec 9.4, step 5).
@@ -595,10 +546,4 @@ impl<S: Space> Running<S> {
             result: end.result,
         }
     }
-}
-
-/// Requests a stream on which to cancel the exchange with request ID `ruid` at `peer`.
-pub(super) fn cancel<S: Space>(host: &mut impl Host<S>, peer: S::Peer, ruid: u32) {
-    let purpose = Purpose::Cancel { ruid };
-    host.emit(Output::Open { peer, purpose });
 }

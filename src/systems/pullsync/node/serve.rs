@@ -166,8 +166,9 @@ impl<S: Space> Node<S> {
     /// Returns the streams whose handlers wait for entries in these bins.
     pub(super) fn waiting_in(&self, bins: &SortedSet<u8>) -> Vec<S::Stream> {
         let waits = |state: &HandlerState<S>| match state {
-            // Faulty code truncates the bin to its lowest eight bits (D22).
-            HandlerState::Waiting { bin, .. } => bins.contains(&bin.to_le_bytes()[0]),
+            HandlerState::Waiting { bin, .. } => {
+                u8::try_from(*bin).is_ok_and(|bin| bins.contains(&bin))
+            }
             _ => false,
         };
         let handlers = self.server.handlers();

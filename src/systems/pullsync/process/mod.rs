@@ -38,7 +38,7 @@ use crate::wire::Kind;
 /// use std::num::NonZeroU64;
 ///
 /// use concord_pullsync::process::{Connection, Input, Options, Output};
-/// use concord_pullsync::{Disk, Message, Process, Settings, Small, Strategies};
+/// use concord_pullsync::{Disk, Message, Process, Settings, Small};
 ///
 /// let settings = Settings::<Small<2>> {
 ///     overlay: 0,
@@ -46,7 +46,6 @@ use crate::wire::Kind;
 ///     max_page: 50,
 ///     pending_cancels: 128,
 ///     verifier: (),
-///     strategies: Strategies::CORRECT,
 /// };
 /// let mut disk = Disk::of(0);
 /// // A real node draws a random epoch at each start.

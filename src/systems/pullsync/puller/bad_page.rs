@@ -81,7 +81,7 @@ impl<S: Space> Puller<S> {
         worker: Worker,
         topmost: u64,
     ) -> Result<Result<Range, Outcome>, StoreError> {
-        Ok(match self.next(storage, peer, bin, worker, topmost)? {
+        Ok(match self.next(storage, peer, bin, worker)? {
             Some(range) if worker == Worker::Hist && range.to < topmost => self
                 .missing_above(storage, &peer, bin, topmost)?
                 .ok_or(Outcome::Failed),
@@ -109,7 +109,7 @@ impl<S: Space> Puller<S> {
         if workers.hist == WorkerState::Finished {
             workers.hist = WorkerState::Failed;
         }
-        tracked.start(storage, peer, bin..bin + 1, &self.how)
+        tracked.start(storage, peer, bin..bin + 1)
     }
 
     /// Returns the first run of unsealed IDs above `id`, up to the peer's cursor.

@@ -4,7 +4,6 @@ use crate::epoch::{Epoch, unchanged};
 use crate::error::StoreError;
 use crate::space::Space;
 use crate::store::Storage;
-use crate::strategy::{Epochs, LostDatabase, Strategies};
 
 /// Deletes the peer's interval sets that cover IDs which its store may have reassigned, and returns their bins. The
 /// peer's latest epoch is saved last, so a crash before that repeats the deletion.
@@ -13,13 +12,7 @@ pub(super) fn forget<S: Space>(
     peer: &S::Peer,
     cursors: &[u64],
     epochs: &[Epoch],
-    how: &Strategies,
 ) -> Result<Vec<u8>, StoreError> {
-    if how.lost_database == LostDatabase::Kept {
-        return Ok(Vec::new());
-    }
-    let follows = how.epochs == Epochs::Followed;
-    let epochs = if follows { epochs } else { &[] };
     let met = storage.epoch_met(peer)?;
     let mut reset = Vec::new();
     for (bin, cursor) in (0..).zip(cursors) {

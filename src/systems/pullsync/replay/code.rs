@@ -45,7 +45,7 @@ pub(super) fn exchange(error: ExchangeError) -> Result<Answer, Flaw> {
         ExchangeError::UnsolicitedChunk => "unsolicited_chunk",
         ExchangeError::InvalidChunk => "invalid_chunk",
         ExchangeError::Store(error) => return Err(store(error)),
-        ExchangeError::InvalidStamp | ExchangeError::OutOfTurn => {
+        ExchangeError::OutOfTurn => {
             return Err(Flaw::of_line(error.to_string()));
         }
     }))

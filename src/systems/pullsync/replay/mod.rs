@@ -33,7 +33,7 @@ use crate::Batches;
 use crate::limits::BINS;
 use crate::space::Address;
 
-/// Replays a trace on the correct code. Memory grows with the nodes' contents and the number of names, not with the
+/// Replays a trace on the core. Memory grows with the nodes' contents and the number of names, not with the
 /// trace's length.
 ///
 /// # Errors
@@ -130,7 +130,7 @@ fn reader(op: &str) -> Option<Read> {
         .or_else(|| pull::reader(op))
 }
 
-/// The trace interpreter, which runs the correct implementation.
+/// The trace interpreter, which runs the core.
 #[derive(Debug)]
 struct Replay {
     settings: Settings,

@@ -14,11 +14,7 @@ use crate::puller::Puller;
 use crate::server::Server;
 use crate::space::{Address, Batches, Chunk, Delivery, Real};
 use crate::store::{Disk, Mode, Placed, Storage};
-use crate::strategy::Strategies;
 use crate::version::{has_offered, refuse_superseded};
-
-/// The strategies that replay uses as the reference.
-pub(super) const HOW: &Strategies = &Strategies::CORRECT;
 
 /// A node as separate components, which trace operations call directly.
 #[derive(Debug)]
@@ -69,8 +65,8 @@ impl Replica {
             pulls_bin_zero,
             disk: Disk::of(overlay),
             copies: BTreeMap::new(),
-            server: Server::new(max_page, pending_cancels, *HOW),
-            puller: Puller::new(bins, *HOW),
+            server: Server::new(max_page, pending_cancels),
+            puller: Puller::new(bins),
             handlers: Handlers::default(),
             sessions: BTreeMap::new(),
         }
@@ -98,7 +94,7 @@ impl Replica {
     ) -> Result<Offered, ExchangeError> {
         let fingerprints = if self.has_versions { fingerprints } else { &[] };
         let has = has_offered(&self.disk, hashes, fingerprints);
-        exchange.offer(topmost, hashes, has, HOW)
+        exchange.offer(topmost, hashes, has)
     }
 
     /// Passes a delivery to one of this node's exchanges.
@@ -111,7 +107,7 @@ impl Replica {
             delivery.stamps.clear();
         }
         let has = |address: &Address| Ok(self.has_versions && self.disk.has(address)?);
-        exchange.delivery(delivery, has, &self.batches, HOW)
+        exchange.delivery(delivery, has, &self.batches)
     }
 
     /// Returns the addresses of an exchange's accepted chunks, which are kept once for each stamp.

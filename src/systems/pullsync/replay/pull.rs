@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::code;
 use super::json::{self, address, hex};
-use super::node::{Call, HOW, Read, Replica, call};
+use super::node::{Call, Read, Replica, call};
 use crate::epoch::Epoch;
 use crate::error::{SealError, StoreError};
 use crate::puller::{self, Arrived, Changed, CursorsError, Neighbour, Outcome, Worker};
@@ -28,7 +28,7 @@ pub(super) fn reader(op: &str) -> Option<Read> {
             let from = args.u64("from")?;
             let topmost = args.u64("topmost")?;
             call(move |node| {
-                let sealed = puller::seal(&mut node.disk, &peer, bin, from, topmost, HOW);
+                let sealed = puller::seal(&mut node.disk, &peer, bin, from, topmost);
                 Ok(match sealed {
                     Ok(set) => Answer::Returns(hex(set.encode())),
                     Err(SealError::TopmostOutOfRange { .. }) => {
@@ -119,7 +119,7 @@ fn take_cursors(
 ) -> Result<Arrived<Real>, CursorsError> {
     let Replica { disk, puller, .. } = node;
     let set_of_bin_zero = disk.intervals(&peer, 0)?;
-    let mut arrived = puller.cursors_since(disk, peer, cursors, epochs)?;
+    let mut arrived = puller.cursors(disk, peer, cursors, epochs)?;
     // Upstream never deletes this set, which only the operations `seal` and `hist_next` can have written.
     if let Some(set) = set_of_bin_zero
         && !node.pulls_bin_zero
@@ -136,8 +136,8 @@ fn next(args: &Args<'_>, worker: Worker) -> Result<Call, Flaw> {
     let cursor = args.u64("cursor")?;
     call(move |Replica { disk, .. }| {
         let next = match worker {
-            Worker::Hist => puller::hist_next(disk, &peer, bin, cursor, HOW),
-            Worker::Live => puller::live_next(disk, &peer, bin, cursor, HOW),
+            Worker::Hist => puller::hist_next(disk, &peer, bin, cursor),
+            Worker::Live => puller::live_next(disk, &peer, bin, cursor),
         };
         Ok(Answer::Returns(json::range(next.map_err(code::store)?)))
     })

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::code;
 use super::json::{self, address, addresses, bytes};
-use super::node::{HOW, Read, Replica, call};
+use super::node::{Read, Replica, call};
 use crate::error::StoreError;
 use crate::server::{Ending, process_want};
 use crate::space::{Address, Real};
@@ -96,7 +96,7 @@ pub(super) fn reader(op: &str) -> Option<Read> {
                 let Ok(hashes) = json::split(hashes) else {
                     return Ok(Answer::Fails(code::INCONSISTENT_HASH_LENGTH));
                 };
-                match process_want(disk, &hashes, &bit_vector, HOW) {
+                match process_want(disk, &hashes, &bit_vector) {
                     Ok(wanted) => Ok(Answer::Returns(ending(&wanted))),
                     Err(error) => code::handler(error),
                 }
@@ -119,7 +119,7 @@ impl Replica {
         limit: usize,
         told: fn(u64, &[Address]) -> Value,
     ) -> Result<Answer, Flaw> {
-        match store::collect(&self.disk, range.bounds, limit, range.timer, HOW) {
+        match store::collect(&self.disk, range.bounds, limit, range.timer) {
             Ok(Page::Complete { topmost, addresses }) => {
                 Ok(Answer::Returns(told(topmost, &addresses)))
             }

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::code;
 use super::json::{self, bytes};
 use super::names::{Names, auto};
-use super::node::{HOW, Replica};
+use super::node::Replica;
 use super::store::Range;
 use crate::error::HandlerError;
 use crate::exchange::Exchange;
@@ -189,7 +189,7 @@ impl ExchangeCall {
             None => Vec::new(),
             Some(want) => {
                 let ending = match self.fault {
-                    Some(Fault::Offer { .. }) => process_want(disk, hashes, want.bytes(), HOW),
+                    Some(Fault::Offer { .. }) => process_want(disk, hashes, want.bytes()),
                     _ => server.want(disk, stream, want.bytes()),
                 };
                 ending.map_err(unexpected)?.deliveries

@@ -21,10 +21,8 @@
 //!
 //! To stop, close the shell and await [`Shell::ended`]. The shell has no clock, so the caller sets the timeout.
 
-mod faulty;
 mod outbox;
 mod routines;
-mod strategy;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -34,7 +32,6 @@ use std::task::{Poll, Waker};
 
 use outbox::{Outbox, Wakers};
 pub use routines::{Driver, Member, Reader, Routines, Writer};
-pub use strategy::{Enrolling, Joining, Registering, Sealing, Stopping, Strategies, Waiting};
 
 use crate::error::StoreError;
 use crate::message::{Exchanged, Output as NodeOutput, Protocol};
@@ -104,7 +101,6 @@ pub enum Undone {
 }
 
 struct Shared<S: Space, D> {
-    how: Strategies,
     /// The node and its storage. This lock is taken before any outbox lock.
     core: Mutex<Core<S, D>>,
     events: Outbox<Event<S>>,
@@ -132,7 +128,7 @@ struct StreamEntry<S: Space> {
 
 impl<S: Space, D: Store<S>> Shell<S, D> {
     /// Creates a shell around a process and its store, and returns it with the driver task's handle.
-    pub fn new(process: Process<S>, storage: D, how: Strategies) -> (Self, Driver<S, D>) {
+    pub fn new(process: Process<S>, storage: D) -> (Self, Driver<S, D>) {
         let core = Core {
             process,
             storage,
@@ -142,9 +138,8 @@ impl<S: Space, D: Store<S>> Shell<S, D> {
             waiting: Wakers::new(),
         };
         let shared = Arc::new(Shared {
-            how,
             core: Mutex::new(core),
-            events: Outbox::new(&how),
+            events: Outbox::new(),
         });
         (Self(Arc::clone(&shared)), Driver::new(shared))
     }
@@ -318,7 +313,7 @@ impl<S: Space, D: Store<S>> Shell<S, D> {
         stream: S::Stream,
         input: Input<S>,
     ) -> Result<Routines<S, D>, Refused> {
-        let outbox = Arc::new(Outbox::new(&self.0.how));
+        let outbox = Arc::new(Outbox::new());
         let mut core = self.0.joinable()?;
         let line = StreamEntry {
             peer,
@@ -326,13 +321,9 @@ impl<S: Space, D: Store<S>> Shell<S, D> {
             halves: 2,
         };
         core.members += line.halves;
-        match self.0.how.enrolling {
-            Enrolling::BeforeStep => {
-                core.lines.insert(stream, line);
-                self.0.step(core, input);
-            }
-            Enrolling::AfterStep => faulty::enroll_late(&self.0, core, stream, line, input),
-        }
+        // The step may already have outputs for the stream.
+        core.lines.insert(stream, line);
+        self.0.step(core, input);
         let line = || (Arc::clone(&self.0), stream, Arc::clone(&outbox));
         Ok((Reader::new(line()), Writer::new(line())))
     }
@@ -354,12 +345,11 @@ impl<S: Space, D: Store<S>> Shared<S, D> {
     }
 
     /// Steps the core and queues its outputs in one critical section.
-    fn step(&self, core: MutexGuard<'_, Core<S, D>>, input: Input<S>) -> Option<NodeOutput<S>> {
+    fn step(&self, mut core: MutexGuard<'_, Core<S, D>>, input: Input<S>) -> Option<NodeOutput<S>> {
         let ended = match input {
             Input::Ended { stream, .. } => Some(stream),
             _ => None,
         };
-        let mut core = faulty::let_in_before(self, core, &input);
         let mut outputs = Vec::new();
         let Core {
             process, storage, ..
@@ -430,8 +420,7 @@ impl<S: Space, D: Store<S>> Shared<S, D> {
     /// Locks the core, or fails if tasks may no longer join.
     fn joinable(&self) -> Result<MutexGuard<'_, Core<S, D>>, Refused> {
         let core = lock(&self.core);
-        let refused = core.ending && self.how.joining == Joining::BeforeWait;
-        if refused { Err(Refused) } else { Ok(core) }
+        if core.ending { Err(Refused) } else { Ok(core) }
     }
 
     fn end(&self) {

@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
 
-use super::strategy::{Stopping, Strategies, Waiting};
-use super::{Stopped, faulty};
+use super::Stopped;
 use crate::sync::{Mutex, lock};
 
 /// Wakers to call after all locks are released, because wakers run arbitrary user code.
@@ -13,8 +12,6 @@ pub(super) type Wakers = Vec<Waker>;
 /// A queue from the core to one consuming task, the taker. A second task, the feeder, supplies the core's inputs, and
 /// is held back while the queue is not empty.
 pub(super) struct Outbox<T> {
-    waiting: Waiting,
-    stopping: Stopping,
     state: Mutex<State<T>>,
 }
 
@@ -38,7 +35,7 @@ enum Phase {
 }
 
 impl<T: PartialEq> Outbox<T> {
-    pub(super) fn new(how: &Strategies) -> Self {
+    pub(super) fn new() -> Self {
         let state = State {
             queue: VecDeque::new(),
             phase: Phase::Open,
@@ -46,8 +43,6 @@ impl<T: PartialEq> Outbox<T> {
             feeder: None,
         };
         Self {
-            waiting: how.waiting,
-            stopping: how.stopping,
             state: Mutex::new(state),
         }
     }
@@ -98,7 +93,7 @@ impl<T: PartialEq> Outbox<T> {
         change(&mut state.queue);
         state.phase = phase;
         wakers.extend(state.taker.take());
-        if phase == Phase::Void && self.stopping == Stopping::Both {
+        if phase == Phase::Void {
             wakers.extend(state.feeder.take());
         }
     }
@@ -164,7 +159,6 @@ impl<T: PartialEq> Outbox<T> {
         if let Some(found) = look(&mut state) {
             return Poll::Ready(found);
         }
-        state = faulty::check_then_enlist(&self.state, state, self.waiting);
         let replaced = slot(&mut state).replace(context.waker().clone());
         // Dropping a waker may drop its task, and with it stream readers and writers.
         drop(state);

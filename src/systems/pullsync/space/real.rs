@@ -14,8 +14,6 @@ use crate::{chunk, wire};
 pub struct Real;
 
 impl Space for Real {
-    const HAS_FINGERPRINTS: bool = true;
-
     type Peer = Address;
     type Address = Address;
     type Data = Bytes;

@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use concord_base::map::{SortedMap, SortedSet};
 use serde::Serialize;
 
-use super::{Mode, Placed, Scan, Storage, Write, faulty};
+use super::{Mode, Placed, Scan, Storage, Write};
 use crate::epoch::Epoch;
 use crate::error::StoreError;
 use crate::interval::IntervalSet;
@@ -13,7 +13,6 @@ use crate::limits::EPOCHS;
 use crate::process::Store;
 use crate::process::repair::{Candidate, LostChunks, Missing};
 use crate::space::{Chunk, Space};
-use crate::strategy::{Again, Cursor, KeysOfBins, Numbers, Presence, Restamped, Strategies};
 use crate::version::Version;
 
 /// A node's storage as an in-memory value, which never fails. O(log n) per chunk.
@@ -41,17 +40,11 @@ pub struct Disk<S: Space> {
     epochs: Vec<Epoch>,
     /// The latest epoch of each peer that reported one.
     met: SortedMap<S::Peer, u64>,
-    how: Strategies,
 }
 
 impl<S: Space> Disk<S> {
     /// Creates an empty disk for the node with this overlay.
     pub const fn of(overlay: S::Peer) -> Self {
-        Self::new(overlay, Strategies::CORRECT)
-    }
-
-    /// Creates an empty disk like [`Self::of`], with the seeded bugs that `how` selects.
-    pub const fn new(overlay: S::Peer, how: Strategies) -> Self {
         Self {
             overlay,
             chunks: SortedMap::new(),
@@ -63,7 +56,6 @@ impl<S: Space> Disk<S> {
             intervals: SortedMap::new(),
             epochs: Vec::new(),
             met: SortedMap::new(),
-            how,
         }
     }
 
@@ -160,8 +152,7 @@ impl<S: Space> Disk<S> {
 
     /// Deletes the interval set of a peer's bin, and returns the deleted keys.
     pub(super) fn remove_bin(&mut self, peer: &S::Peer, bin: u8) -> Vec<(S::Peer, u8)> {
-        let how = self.how.keys_of_bins;
-        self.remove_sets(|owner, of| owner == peer && belongs(of, bin, how))
+        self.remove_sets(|owner, of| owner == peer && of == bin)
     }
 
     /// Deletes the interval sets of bins below `below`, and returns the deleted keys.
@@ -170,10 +161,8 @@ impl<S: Space> Disk<S> {
         peer: Option<&S::Peer>,
         below: Option<u8>,
     ) -> Vec<(S::Peer, u8)> {
-        let how = self.how.keys_of_bins;
         self.remove_sets(|owner, of| {
-            let meant = |below| (0..below).any(|bin| belongs(of, bin, how));
-            peer.is_none_or(|peer| owner == peer) && below.is_none_or(meant)
+            peer.is_none_or(|peer| owner == peer) && below.is_none_or(|below| of < below)
         })
     }
 
@@ -196,22 +185,8 @@ impl<S: Space> Disk<S> {
             .map(|((_, id), address)| (*id, *address))
     }
 
-    fn is_present(&self, address: &S::Address) -> bool {
-        match self.how.presence {
-            Presence::Index => self.places.contains(address),
-            Presence::Data => self.chunks.contains(address),
-        }
-    }
-
-    fn cursor(&self, bin: u8) -> u64 {
-        match self.how.cursor {
-            Cursor::EverAssigned => self.highest(bin),
-            Cursor::Surviving => faulty::highest_surviving(self, bin),
-        }
-    }
-
     /// Returns the highest ID ever assigned in a bin, or 0.
-    fn highest(&self, bin: u8) -> u64 {
+    fn cursor(&self, bin: u8) -> u64 {
         self.counters.get(&bin).copied().unwrap_or(0)
     }
 
@@ -227,9 +202,7 @@ impl<S: Space> Disk<S> {
         let bin = S::bin(&self.overlay, &address);
         let former = self.places.get(&address).copied();
         let exists = match mode {
-            Mode::Upload | Mode::Sync => {
-                self.how.again == Again::LeftAlone && self.is_present(&address)
-            }
+            Mode::Upload | Mode::Sync => former.is_some(),
             Mode::Cache => self.chunks.contains(&address),
         };
         let mut has_changed = !exists;
@@ -239,17 +212,14 @@ impl<S: Space> Disk<S> {
                 self.enter(bin, address);
             }
         } else if let Some(place) = former
-            && self.how.restamped != Restamped::Ignored
             && let Some(next) = self
                 .version(&address)
                 .and_then(|held| merge(&held, mode, &version))
         {
             self.insert(next);
             // Peers may have sealed the old ID, and then see the change only under a new one.
-            if self.how.restamped == Restamped::Numbered {
-                self.index.remove(&place);
-                self.enter(bin, address);
-            }
+            self.index.remove(&place);
+            self.enter(bin, address);
             has_changed = true;
         }
         if mode == Mode::Upload {
@@ -290,12 +260,9 @@ impl<S: Space> Disk<S> {
 
     /// Adds a chunk to the pull index under the next ID of its bin.
     fn enter(&mut self, bin: u8, address: S::Address) {
-        let last = match self.how.numbers {
-            Numbers::AfterHighest => self.highest(bin),
-            Numbers::AfterSurviving => faulty::highest_surviving(self, bin),
-        };
-        let place = (bin, last + 1);
-        self.counters.insert(bin, last + 1);
+        let id = self.cursor(bin) + 1;
+        let place = (bin, id);
+        self.counters.insert(bin, id);
         self.index.insert(place, address);
         self.places.insert(address, place);
     }
@@ -303,7 +270,7 @@ impl<S: Space> Disk<S> {
 
 impl<S: Space> Storage<S> for Disk<S> {
     fn has(&self, address: &S::Address) -> Result<bool, StoreError> {
-        Ok(self.is_present(address))
+        Ok(self.places.contains(address))
     }
 
     fn chunk(&self, address: &S::Address) -> Result<Option<Chunk<S>>, StoreError> {
@@ -409,9 +376,4 @@ impl<S: Space> Store<S> for Disk<S> {
     fn end_repair(&mut self, _: LostChunks) -> Result<Option<Missing>, StoreError> {
         Ok(None)
     }
-}
-
-/// Returns whether the interval set of bin `of` is treated as belonging to `bin`.
-fn belongs(of: u8, bin: u8, how: KeysOfBins) -> bool {
-    of == bin || faulty::begins_alike(of, bin, how)
 }

@@ -1,7 +1,6 @@
 //! A node's storage: chunks, the pull index, bin counters and interval sets (spec 3).
 
 mod disk;
-mod faulty;
 mod page;
 mod recording;
 

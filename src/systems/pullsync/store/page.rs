@@ -2,11 +2,10 @@
 
 use serde::Serialize;
 
-use super::{Storage, faulty};
+use super::Storage;
 use crate::error::{ArgumentError, PageError};
 use crate::limits::BINS;
 use crate::space::Space;
-use crate::strategy::{Pages, RangeCheck, Strategies};
 
 /// The result of collecting a page of addresses for an offer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -36,19 +35,13 @@ pub enum Timer {
 }
 
 /// Validates a page's bin and then its range, and returns the bin.
-pub fn check(bin: i32, from: u64, to: u64, how: &Strategies) -> Result<u8, ArgumentError> {
+pub fn check(bin: i32, from: u64, to: u64) -> Result<u8, ArgumentError> {
     let number = u8::try_from(bin).ok().filter(|bin| *bin < BINS);
-    let number = number.or_else(|| faulty::truncated(bin, how.bin));
     let number = number.ok_or(ArgumentError::BinOutOfRange(bin))?;
-    if is_no_range(from, to) && how.range == RangeCheck::Refused {
+    if to == 0 || from > to {
         return Err(ArgumentError::InvalidRange { from, to });
     }
     Ok(number)
-}
-
-/// Returns whether the range is inverted or ends at 0.
-const fn is_no_range(from: u64, to: u64) -> bool {
-    to == 0 || from > to
 }
 
 /// Collects at most `limit` current entries of `bin` with `from <= id <= to`. `limit` must be at least 1.
@@ -58,15 +51,9 @@ pub fn collect<S: Space>(
     (bin, from, to): (i32, u64, u64),
     limit: usize,
     timer: Timer,
-    how: &Strategies,
 ) -> Result<Page<S>, PageError> {
-    let bin = check(bin, from, to, how)?;
-    if is_no_range(from, to) {
-        return faulty::collect(storage, (bin, from, to), limit, timer, how);
-    }
-    let limit = limit + usize::from(how.pages == Pages::OneMore);
-    let scan = storage.scan(bin, from, to, limit);
-    let scan = scan.or_else(|error| faulty::nothing_up_to(to, error, how.failed_scan))?;
+    let bin = check(bin, from, to)?;
+    let scan = storage.scan(bin, from, to, limit)?;
     let found = scan.entries.len();
     Ok(match scan.entries.last() {
         Some((last, _)) if found >= limit => complete(*last, scan.entries),

@@ -59,15 +59,10 @@ pub fn frame(message: &Message) -> Result<Bytes, FrameError> {
         let length = length as u64;
         return Err(FrameError::MessageTooLarge { length });
     }
-    Ok(of_any_length(message, length))
-}
-
-/// Frames a message whose body has `length` bytes, without checking the size limit.
-pub(super) fn of_any_length(message: &Message, length: usize) -> Bytes {
     let mut out = Vec::with_capacity(encoding::encoded_len_varint(length as u64) + length);
     encoding::encode_varint(length as u64, &mut out);
     message.encode_into(&mut out);
-    out.into()
+    Ok(out.into())
 }
 
 /// An incremental frame decoder. Input may be split anywhere, and bytes after a message are kept (D12).
@@ -75,7 +70,7 @@ pub(super) fn of_any_length(message: &Message, length: usize) -> Bytes {
 /// It buffers all unread input. If all messages are read before each push, that is at most one frame plus one push.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Reader {
-    pub(super) buffer: BytesMut,
+    buffer: BytesMut,
 }
 
 impl Reader {
@@ -126,7 +121,7 @@ impl Reader {
 
 /// Returns the offset and length of the first frame's body, or `None` if the length prefix is incomplete. Both are
 /// within the limits of a frame.
-pub(super) fn header(raw: &[u8]) -> Result<Option<(usize, usize)>, FrameError> {
+fn header(raw: &[u8]) -> Result<Option<(usize, usize)>, FrameError> {
     let length = &raw[..raw.len().min(MAX_LENGTH)];
     let Some(last) = length.iter().position(|byte| *byte < 0x80) else {
         return match length.len() {

@@ -1,15 +1,12 @@
 //! The wire format: protobuf messages and their frames (spec 6).
 
 mod epoch;
-pub mod faulty;
 mod fields;
 mod frame;
 mod message;
-mod strategy;
 
 pub use frame::{FrameError, Reader, frame};
 pub use message::{InconsistentHashLength, Kind, Malformed, Message};
-pub use strategy::{Body, FrameEnd, Leftover, Oversized, Strategies};
 
 use super::message::Protocol;
 

@@ -5,8 +5,7 @@ use common::decoders::{Outcome, Target};
 use concord_systems::pullsync::IntervalSet;
 use concord_systems::pullsync::bits::BitVector;
 use concord_systems::pullsync::chunk::{self, SizeError, Soc, SocError, soc_address};
-use concord_systems::pullsync::interval::{ParseError, faulty};
-use concord_systems::pullsync::strategy::Intervals;
+use concord_systems::pullsync::interval::ParseError;
 use concord_systems::pullsync::wire::{FrameError, Kind, Message, Reader, frame};
 
 use super::super::wire::peer;
@@ -197,13 +196,9 @@ fn read<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> (Vec<Message>, FrameE
 }
 
 fn intervals(raw: &[u8]) -> Outcome {
-    let mut target = IntervalSet::new(7);
-    let parsed = faulty::decode_into(&mut target, raw, Intervals::CORRECT);
     let set = match IntervalSet::decode(raw) {
         Ok(set) => set,
         Err(error) => {
-            assert_eq!(parsed, Err(error));
-            assert_eq!(target, IntervalSet::new(7));
             return Err(match error {
                 ParseError::Start { .. } => "invalid_start",
                 ParseError::TooShort { .. } => "range_too_short",
@@ -213,8 +208,6 @@ fn intervals(raw: &[u8]) -> Outcome {
             });
         }
     };
-    assert_eq!(parsed, Ok(()));
-    assert_eq!(target, set);
     assert!(set.is_canonical());
     assert!(set.ranges().all(|(from, _)| from >= set.start()));
     assert!(4 * set.ranges().count() <= raw.len());

@@ -38,6 +38,35 @@ fn ranges_that_overlap_or_touch_are_merged() {
     );
 }
 
+/// Covers defects D1 to D3 of the specification.
+#[test]
+fn upstream_scenarios_give_canonical_sets() {
+    const MAX: u64 = u64::MAX;
+    assert_eq!(ranges(&set(1, &[(1, 150), (51, 100)])), [(1, 150)]);
+    assert_eq!(ranges(&set(1, &[(10, 20), (30, 40), (5, MAX)])), [(5, MAX)]);
+    assert_eq!(ranges(&set(1, &[(1, 10), (20, MAX)])), [(1, 10), (20, MAX)]);
+    for start in [1, 6, 100] {
+        let mut empty = IntervalSet::new(start);
+        assert_eq!(empty.add(6, 3), Err(InvalidRange { from: 6, to: 3 }));
+        assert!(empty.is_empty());
+    }
+}
+
+/// Covers defects D4 and D5 of the specification.
+#[test]
+fn gaps_at_both_ends_of_the_numbers_are_exact() {
+    let next = |set: &IntervalSet, ceiling| {
+        let gap = set.next(ceiling);
+        (gap.start, gap.end, gap.empty)
+    };
+    let full = set(1, &[(1, u64::MAX)]);
+    assert_eq!(next(&full, None), (None, None, true));
+    assert_eq!(next(&full, Some(77)), (Some(77), Some(77), true));
+    for ceiling in [None, Some(3)] {
+        assert_eq!(next(&set(0, &[(1, 5)]), ceiling), (Some(0), Some(0), false));
+    }
+}
+
 #[test]
 fn numbers_below_the_start_are_not_recorded() {
     assert_eq!(ranges(&set(5, &[(0, 4)])), []);

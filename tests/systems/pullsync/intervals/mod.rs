@@ -1,6 +1,5 @@
 //! Interval sets (spec 4).
 
-mod defects;
 mod examples;
 mod iterators;
 mod large;
