@@ -30,13 +30,12 @@ pub(super) struct Causal {
 }
 
 impl Driver for Causal {
-    type Strategies = ();
     type Packet = Update;
     type Timer = Heartbeat;
 
     const SURVIVES_DISK_LOSS: bool = true;
 
-    fn new((): (), replicas: usize, _: &mut ChaCha8Rng) -> Self {
+    fn new(replicas: usize, _: &mut ChaCha8Rng) -> Self {
         let open = |settings: Settings| {
             let store = Store::new(&settings);
             Replica::new(Arc::new(settings), store, 1)

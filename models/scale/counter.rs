@@ -104,13 +104,12 @@ impl Counter {
 }
 
 impl Driver for Counter {
-    type Strategies = ();
     type Packet = Packet;
     type Timer = Dial;
 
     const SURVIVES_DISK_LOSS: bool = true;
 
-    fn new((): (), replicas: usize, rng: &mut ChaCha8Rng) -> Self {
+    fn new(replicas: usize, rng: &mut ChaCha8Rng) -> Self {
         let neighbours = neighbours(replicas, rng);
         let open = |at: usize| Host::open(at, Table::new(), &neighbours[at], rng);
         Self {

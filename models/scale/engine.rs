@@ -18,14 +18,13 @@ const JUDGE_EVERY_MS: u64 = 10;
 
 /// All replicas of a system, addressed by index, and an oracle that holds the acknowledged operations.
 pub(super) trait Driver: Sized {
-    type Strategies;
     type Packet;
     type Timer;
 
     /// Whether a replica can come back with an empty disk.
     const SURVIVES_DISK_LOSS: bool;
 
-    fn new(strategies: Self::Strategies, replicas: usize, rng: &mut ChaCha8Rng) -> Self;
+    fn new(replicas: usize, rng: &mut ChaCha8Rng) -> Self;
     /// Starts or restarts a replica.
     fn start(&mut self, at: usize, net: &mut Network<Self>);
     /// Discards a replica's volatile state, and also its disk if `loses_disk` is set.
@@ -52,13 +51,12 @@ struct Engine<D: Driver> {
 }
 
 pub(super) fn run<D: Driver>(
-    strategies: D::Strategies,
     scenario: &Scenario,
     should_stop: &mut dyn FnMut(u64) -> bool,
 ) -> Outcome {
     let mut rng = ChaCha8Rng::seed_from_u64(scenario.seed);
     let mut engine = Engine {
-        driver: D::new(strategies, scenario.replicas, &mut rng),
+        driver: D::new(scenario.replicas, &mut rng),
         net: Network::new(scenario, rng),
         acknowledged: vec![0; scenario.replicas],
         straggler: 0,

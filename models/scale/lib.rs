@@ -32,8 +32,8 @@ pub fn simulate(
 ) -> Result<Outcome, OutOfRange> {
     scenario.validate(core)?;
     Ok(match core {
-        Core::Counter => engine::run::<counter::Counter>((), scenario, should_stop),
-        Core::Causal => engine::run::<causal::Causal>((), scenario, should_stop),
-        Core::Pullsync => engine::run::<pullsync::Pullsync>((), scenario, should_stop),
+        Core::Counter => engine::run::<counter::Counter>(scenario, should_stop),
+        Core::Causal => engine::run::<causal::Causal>(scenario, should_stop),
+        Core::Pullsync => engine::run::<pullsync::Pullsync>(scenario, should_stop),
     })
 }

@@ -240,13 +240,12 @@ impl Pullsync {
 }
 
 impl Driver for Pullsync {
-    type Strategies = ();
     type Packet = Packet;
     type Timer = Timer;
 
     const SURVIVES_DISK_LOSS: bool = true;
 
-    fn new((): (), count: usize, rng: &mut ChaCha8Rng) -> Self {
+    fn new(count: usize, rng: &mut ChaCha8Rng) -> Self {
         let replicas: Vec<_> = (0..count).map(|_| Replica::new(rng)).collect();
         let overlays = replicas.iter().map(|replica| *replica.disk.overlay());
         Self {

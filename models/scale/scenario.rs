@@ -16,8 +16,8 @@ pub enum Core {
 }
 
 impl Core {
-    /// Every system that can be simulated, without seeded bugs.
-    pub const CORRECT: [Self; 3] = [Self::Counter, Self::Causal, Self::Pullsync];
+    /// Every system that can be simulated.
+    pub const ALL: [Self; 3] = [Self::Counter, Self::Causal, Self::Pullsync];
 
     /// Returns the name of the core's system.
     pub const fn name(self) -> &'static str {

@@ -27,7 +27,7 @@ fn converges(core: Core, scenario: Scenario) -> bool {
 
 #[test]
 fn correct_cores_converge() {
-    for core in Core::CORRECT {
+    for core in Core::ALL {
         for (seed, replicas) in (1..).zip([7, 2, 3, 20, 50]).take(common::full(3, 5)) {
             let scenario = Scenario {
                 replicas,
@@ -42,7 +42,7 @@ fn correct_cores_converge() {
 #[test]
 #[ignore = "long"]
 fn simulation_is_determined_by_its_seed() {
-    for core in Core::CORRECT {
+    for core in Core::ALL {
         let first = run(core, ROUGH);
         assert_eq!(first, run(core, ROUGH));
         assert_ne!(first, run(core, Scenario { seed: 2, ..ROUGH }));
@@ -52,7 +52,7 @@ fn simulation_is_determined_by_its_seed() {
 #[test]
 #[ignore = "long"]
 fn configured_faults_are_injected() {
-    for core in Core::CORRECT {
+    for core in Core::ALL {
         assert_eq!(run(core, CALM).faults, Faults::default());
         let Outcome {
             faults,
@@ -73,7 +73,7 @@ fn total_packet_loss_prevents_convergence() {
         loss: 100.0,
         ..CALM
     };
-    for core in Core::CORRECT {
+    for core in Core::ALL {
         assert_eq!(
             run(core, scenario).verdict,
             Verdict::NotConverged { differing: 4 }

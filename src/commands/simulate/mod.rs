@@ -179,9 +179,9 @@ impl Replicas {
 /// models.
 fn core(registry: &Registry, name: &str) -> Result<Core> {
     let is_known = registry.system(name).is_ok();
-    let found = Core::CORRECT.into_iter().find(|core| core.name() == name);
+    let found = Core::ALL.into_iter().find(|core| core.name() == name);
     found.filter(|_| is_known).with_context(|| {
-        let names = Core::CORRECT.map(Core::name).join(", ");
+        let names = Core::ALL.map(Core::name).join(", ");
         format!("--replicas cannot run `{name}`; it is for these systems of `concord`: {names}")
     })
 }
