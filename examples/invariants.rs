@@ -47,7 +47,7 @@ fn each_search_answers_its_question_with_a_counterexample() {
         "--fail-fast",
         "--property",
     ];
-    for (property, steps) in [("monotonic", 2), ("nothing_waits", 13), ("one_owner", 6)] {
+    for (property, steps) in [("monotonic", 3), ("nothing_waits", 13), ("one_owner", 6)] {
         let mut output = anstream::StripStream::new(Vec::new());
         let mut console = concord::cli::Console {
             input: &mut std::io::empty(),

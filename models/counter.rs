@@ -1,10 +1,10 @@
 //! The registry entry of the replicated counter.
 
-use concord_model_definitions::counter::{log, node, reference};
+use concord_model_definitions::counter::{crdt, log, network, reference, world};
 use concord_model_definitions::replay;
 
 use crate::registry::{NotExpressible, Subject, System};
-use crate::{checking, checking_upstream, fixed_upstream};
+use crate::{checking, checking_upstream, fixed_upstream, presets};
 
 #[doc(hidden)]
 pub use concord_model_definitions::counter::workload;
@@ -49,18 +49,16 @@ pub const SYSTEM: System = System {
     ],
 };
 
-const NODE: &str = "Checks the current core, `counter::transfer::Replica`, which nodes run.";
+const IN_MEMORY: &str = "Checks the current core, `counter::Process`, on a store in memory.";
 const LOG: &str = "Checks the current core's write-ahead log, `counter::wal`, which nodes run.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
         checking_upstream(reference::clusters()),
         checking_upstream([reference::reads::model()]),
-        checking(NODE, node::transfers()),
-        checking(NODE, [node::crdt::model()]),
-        checking(NODE, [node::network::model()]),
-        checking(NODE, node::reconnections()),
-        checking(NODE, [node::cache::model()]),
+        checking(IN_MEMORY, [crdt::model()]),
+        presets(world::presets()),
+        checking(IN_MEMORY, [network::model()]),
         checking(LOG, log::models()),
     ];
     groups.into_iter().flatten().collect()

@@ -36,10 +36,11 @@ pub use crate::definitions::view::{
 
 /// Returns the models of counter nodes, without any property.
 ///
-/// In the search, `a` increments one counter twice and `b` decrements it. `a` can crash once, and lose its disk once.
+/// In the search, `a` increments one counter and `b` decrements it, three times in all. `a` can crash once, and lose its
+/// disk once.
 #[inline]
 pub fn counter() -> Invariants<Counter> {
-    Invariants::new(|added| named(counter::node::observed(), counter::walks::model(), added))
+    Invariants::new(|added| named(counter::world::observed(), counter::world::model(), added))
 }
 
 /// Returns the models of causal nodes, without any property.

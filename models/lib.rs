@@ -45,7 +45,7 @@ pub fn walks(system: &System) -> Option<check::Named> {
         "broadcast" => sampled(definitions::broadcast::walks::model()),
         "catalog" => sampled(definitions::catalog::walks::model()),
         "causal" => sampled(definitions::causal::world::model()),
-        "counter" => sampled(definitions::counter::walks::model()),
+        "counter" => sampled(definitions::counter::world::model()),
         "pullsync" => sampled(definitions::pullsync::world::model()),
         _ => return None,
     })

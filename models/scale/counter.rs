@@ -1,12 +1,14 @@
-//! Simulates the `counter` replicas that nodes run, which transfer their entries to their neighbours (spec section 12).
+//! Simulates the `counter` processes that nodes run, which transfer their entries to their neighbours (spec section 12).
 //!
 //! Two neighbours have one connection in each direction. A lost packet or a crash ends a connection at both ends, and
 //! its sender dials again.
 
 use std::sync::Arc;
 
+use concord_systems::counter::process::{Budget, Flush, Incoming, MemoryStore, Options, Process};
+use concord_systems::counter::shell::Live;
 use concord_systems::counter::transfer::{
-    Config, Incarnation, Message, Origin, Replica, Reply, Update, Version,
+    Config, Entries, Incarnation, Message, Origin, Reply, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::map::SortedMap;
@@ -17,9 +19,12 @@ use super::engine::Driver;
 use super::network::Network;
 use super::topology::neighbours;
 
-type Table = SortedMap<Arc<str>, Version>;
-
 const REDIAL_MS: u64 = 5_000;
+
+/// The memory of each process. It is small, because one machine runs thousands.
+const CACHE_BYTES: usize = 64 << 10;
+
+const RUNS: &str = "a store in memory does not fail, and no generation has two writers";
 
 /// A message or a reply, with the number of its connection.
 pub(super) enum Packet {
@@ -31,8 +36,7 @@ pub(super) enum Packet {
 pub(super) struct Dial(usize);
 
 struct Host {
-    replica: Replica,
-    table: Table,
+    process: Process<MemoryStore>,
     /// The number of the open connection to each neighbour that this host sends to.
     outgoing: SortedMap<usize, u64>,
 }
@@ -48,30 +52,31 @@ pub(super) struct Counter {
 }
 
 impl Host {
-    /// Opens a replica under a new generation, as a node does after a crash.
-    fn open(at: usize, table: Table, neighbours: &[usize], rng: &mut ChaCha8Rng) -> Self {
-        let config = Config::new(&at.to_string(), Generation(rng.random()));
-        let mut replica = Replica::new(config);
+    /// Opens a process under a new generation, as a node does after a crash.
+    fn open(at: usize, entries: Entries, neighbours: &[usize], rng: &mut ChaCha8Rng) -> Self {
+        let options = Options {
+            budget: Budget::of_bytes(CACHE_BYTES),
+            ..Options::new(Config::new(&at.to_string(), Generation(rng.random())))
+        };
+        let Ok(mut process) = Process::open(entries.into(), options, Live::new());
         for peer in neighbours {
-            replica.require(&peer.to_string());
+            process.replica.require(&peer.to_string());
         }
         Self {
-            replica,
-            table,
+            process,
             outgoing: SortedMap::new(),
         }
     }
 
-    fn store(&mut self, update: &Update) {
-        for (key, version) in update.changes.entries.iter() {
-            self.table.insert(key.into(), version);
-        }
+    fn entries(&self) -> Entries {
+        let Ok(entries) = self.process.entries();
+        entries
     }
 }
 
 impl Counter {
     fn name(&self, at: usize) -> Arc<str> {
-        Arc::clone(&self.hosts[at].replica.config().node)
+        Arc::clone(&self.hosts[at].process.replica.config().node)
     }
 
     fn is_open(&self, sender: usize, receiver: usize, connection: u64) -> bool {
@@ -83,7 +88,7 @@ impl Counter {
     fn flush(&mut self, at: usize, net: &mut Network<Self>) {
         let host = &mut self.hosts[at];
         for (&peer, &connection) in host.outgoing.iter() {
-            if let Ok(Some(message)) = host.replica.next_message(peer as Incarnation, &host.table) {
+            if let Ok(Some(message)) = host.process.next_message(peer as Incarnation) {
                 net.send(at, peer, Packet::Message(connection, message));
             }
         }
@@ -94,9 +99,9 @@ impl Counter {
         let name = self.name(sender);
         let host = &mut self.hosts[sender];
         if let Some(connection) = host.outgoing.remove(&receiver) {
-            host.replica.stop_sending(receiver as Incarnation);
+            host.process.replica.stop_sending(receiver as Incarnation);
             net.set_jittered_timer(sender, REDIAL_MS, Dial(receiver));
-            let replica = &mut self.hosts[receiver].replica;
+            let replica = &mut self.hosts[receiver].process.replica;
             replica.stop_receiving(&name, connection);
             self.flush(receiver, net);
         }
@@ -111,7 +116,7 @@ impl Driver for Counter {
 
     fn new(replicas: usize, rng: &mut ChaCha8Rng) -> Self {
         let neighbours = neighbours(replicas, rng);
-        let open = |at: usize| Host::open(at, Table::new(), &neighbours[at], rng);
+        let open = |at: usize| Host::open(at, Entries::default(), &neighbours[at], rng);
         Self {
             hosts: (0..replicas).map(open).collect(),
             neighbours,
@@ -132,19 +137,21 @@ impl Driver for Counter {
         // Outgoing connections end first, so that the host sends nothing more.
         peers.iter().for_each(|&peer| self.close(at, peer, net));
         peers.iter().for_each(|&peer| self.close(peer, at, net));
-        let table = if loses_disk {
-            Table::new()
+        let entries = if loses_disk {
+            Entries::default()
         } else {
-            self.hosts[at].table.clone()
+            self.hosts[at].entries()
         };
-        self.hosts[at] = Host::open(at, table, &peers, &mut net.rng);
+        self.hosts[at] = Host::open(at, entries, &peers, &mut net.rng);
     }
 
     fn operate(&mut self, at: usize, net: &mut Network<Self>) -> bool {
-        let host = &mut self.hosts[at];
-        let increases = vec![((Direction::Incr, self.key.clone()), 1)];
-        let Ok(update) = host.replica.commit(increases, &host.table);
-        host.store(&update);
+        let process = &mut self.hosts[at].process;
+        process
+            .stage(&(Direction::Incr, self.key.clone()), 1)
+            .expect(RUNS);
+        process.commit(&[], Flush::Synced).expect(RUNS);
+        process.publish_slice().expect(RUNS);
         self.increments += 1;
         self.flush(at, net);
         true
@@ -159,13 +166,20 @@ impl Driver for Counter {
                     connection,
                     incarnation: from as Incarnation,
                 };
-                let Host { replica, table, .. } = &mut self.hosts[at];
-                let Ok((update, reply)) = replica.receive(origin, message, table);
-                self.hosts[at].store(&update);
-                net.send(at, from, Packet::Reply(connection, reply));
+                let mut incoming = Incoming::new(message.into_slices());
+                while incoming.next_slice().is_some() {
+                    self.hosts[at]
+                        .process
+                        .receive(origin, &mut incoming)
+                        .expect(RUNS);
+                }
+                net.send(at, from, Packet::Reply(connection, incoming.reply));
             }
             Packet::Reply(connection, reply) if self.is_open(at, from, connection) => {
-                self.hosts[at].replica.replied(from as Incarnation, &reply);
+                self.hosts[at]
+                    .process
+                    .replica
+                    .replied(from as Incarnation, &reply);
             }
             _ => return,
         }
@@ -186,7 +200,11 @@ impl Driver for Counter {
         if !net.hosts[at].is_up || !net.reaches(at, peer) {
             return net.set_jittered_timer(at, REDIAL_MS, Dial(peer));
         }
-        if self.hosts[at].replica.start_sending(peer as Incarnation) {
+        if self.hosts[at]
+            .process
+            .replica
+            .start_sending_slowly(peer as Incarnation)
+        {
             self.connections += 1;
             self.hosts[at].outgoing.insert(peer, self.connections);
             self.flush(at, net);
@@ -194,7 +212,9 @@ impl Driver for Counter {
     }
 
     fn agrees(&self, at: usize) -> bool {
-        Replica::sum(&self.hosts[at].table, Direction::Incr, &self.key) == Ok(self.increments)
+        // The only counter is cached as soon as it has a count.
+        let sums = self.hosts[at].process.staging.try_read(self.key.as_str());
+        sums.unwrap_or_default() == [self.increments.into(), 0]
     }
 
     /// Counts the fields of a packet, because its encoding belongs to the adapter.
@@ -216,11 +236,8 @@ impl Driver for Counter {
     }
 
     fn storage_bytes(&self, at: usize) -> usize {
-        self.hosts[at]
-            .table
-            .keys()
-            .map(|key| entry_bytes(key))
-            .sum()
+        let entries = self.hosts[at].entries();
+        entries.iter().map(|(key, _)| entry_bytes(key)).sum()
     }
 }
 

@@ -61,9 +61,9 @@ fn networks_and_walks_take_two_to_five_nodes() {
 fn added_nodes_take_part_and_converge() {
     let faultless = [("crashes", 0), ("data_losses", 0)];
     for (name, calls, most, property) in [
-        ("counter/transfer", ("writers", 1), 4, "convergence"),
         ("causal/logs", ("calls", 0), 4, "eventual_delivery"),
         ("pullsync/versions", ("calls", 1), 4, "eventual_replication"),
+        ("counter/relay", ("writers", 1), 4, "convergence"),
     ] {
         let mut fewer_states = 0;
         for replicas in 2..=most {
@@ -80,19 +80,14 @@ fn added_nodes_take_part_and_converge() {
     }
 }
 
-/// `writers` adds nodes that cannot fail, and `replicas` adds nodes that can.
 #[test]
 fn counterexamples_of_larger_clusters_replay() {
-    for (bound, faulty_nodes) in [("writers", 2), ("replicas", 3)] {
-        let larger = model("counter/transfer", &[(bound, 3)]);
-        let outcome = check(&*larger, Some("unfair"), &limits(1));
-        let found = &outcome.counterexamples[0];
-        assert_eq!(found.bounds["replicas"], 3);
-        assert_eq!(found.bounds["faulty_nodes"], faulty_nodes);
-        assert_eq!(
-            model("counter/transfer", &[]).reproduce(found, None),
-            Reproduction::Confirmed,
-            "{bound}"
-        );
-    }
+    let larger = model("counter/relay", &[("replicas", 4)]);
+    let outcome = check(&*larger, Some("no_relay"), &limits(1));
+    let found = &outcome.counterexamples[0];
+    assert_eq!(found.bounds["replicas"], 4);
+    assert_eq!(
+        model("counter/relay", &[]).reproduce(found, None),
+        Reproduction::Confirmed
+    );
 }

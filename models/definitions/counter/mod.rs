@@ -1,11 +1,12 @@
-//! Models of the replicated counter. Those in `node`, `log` and `walks` check the code that nodes run, and those in
-//! `reference` check the reference core.
+//! Models of the replicated counter. Those in `reference` check the reference core, and all others the code that nodes run.
 //!
 //! A *bump* is one increment or decrement. Each node adds its bumps to its own *sub-counters*, one per key, direction
 //! and generation, and a read sums all sub-counters.
 
+pub mod crdt;
+mod host;
 pub mod log;
-pub mod node;
+pub mod network;
 pub mod reference;
-pub mod walks;
 pub mod workload;
+pub mod world;

@@ -82,7 +82,7 @@ fn fill(old: &Salvage, new: &WriteTransaction, on_damage: OnDamage) -> Result<()
     let gaps = tables::salvage(old, log.replay.entries, new)?.into_iter();
     let gaps = gaps.chain(log.has_lost_entries.then(Gap::default));
     let gaps = gaps.map(|Gap { after, before }| KeyRange { after, before });
-    let rebuild = Rebuild::plan(salvage_lost(old), gaps.collect(), None);
+    let rebuild = Rebuild::plan(salvage_lost(old), gaps.collect());
     let mut lost = new.open_table(LOST)?;
     for range in &rebuild.lost {
         lost.insert((range.after.as_deref(), range.before.as_deref()), ())?;

@@ -3,25 +3,25 @@
 //! The core expects connections. A greeting opens one, and a timeout or a greeting of another incarnation breaks it.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use concord_checker::history::Model as DataType;
 use concord_node::{Context, Node, Nodes, Scenario};
 use concord_systems::counter::transfer::{
-    Config, Defect, Incarnation, Message, Origin, RangeDigest, Replica, Reply, Update, Version,
+    Config, Incarnation, Message, Origin, RangeDigest, Replica, Reply, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::map::SortedMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{NAMES, assert_passes, assert_violates, incarnation, scenario};
+use host::{Host, Table};
+
+#[path = "../../../models/definitions/counter/host.rs"]
+pub(crate) mod host;
 
 const KEYS: [&str; 2] = ["x", "y"];
 /// The size of about two entries. Such small limits make passes take several pages, and queues overflow.
 const PAGE_BYTES: usize = 150;
-
-pub(crate) type Table = SortedMap<Arc<str>, Version>;
 
 /// The sender's incarnation, and the number of its message.
 type RequestId = (Incarnation, u64);
@@ -79,6 +79,30 @@ impl From<Body> for Message {
     }
 }
 
+pub(crate) fn value(host: &Host, key: &str) -> u64 {
+    let Ok(sum) = Replica::sum(&host.table, Direction::Incr, &DataKey::new(key));
+    sum
+}
+
+/// Handles a message, which must lower no entry.
+pub(crate) fn receive<N: Node>(
+    host: &mut Host,
+    origin: Origin<'_>,
+    message: &Message,
+    context: &mut Context<N>,
+) -> Reply {
+    let before = host.table.clone();
+    let reply = host.receive(origin, message);
+    for (key, old) in before.iter() {
+        let is_kept = host
+            .table
+            .get(key)
+            .is_some_and(|new| new.total >= old.total);
+        context.assert(is_kept, "an increment is undone");
+    }
+    reply
+}
+
 #[derive(Clone, Debug, PartialEq)]
 enum Timer {
     Greet,
@@ -91,9 +115,8 @@ struct Connection {
 }
 
 struct Counter {
-    replica: Replica,
-    /// The disk. Each step writes to it atomically.
-    table: Table,
+    /// Its table is the disk, to which each step writes atomically.
+    host: Host,
     incarnation: Incarnation,
     requests: u64,
     /// The outgoing connections, by peer.
@@ -109,11 +132,10 @@ impl Counter {
         config.max_pending_bytes = PAGE_BYTES;
         config.range_len = 2;
         config.max_depth = 0;
-        config.defect = *context.config();
-        let replica = Replica::new(config);
+        let mut host = Host::open(config, table);
+        host.overwrites = *context.config();
         let mut counter = Counter {
-            replica,
-            table,
+            host,
             incarnation,
             requests: 0,
             connections: BTreeMap::new(),
@@ -123,20 +145,12 @@ impl Counter {
     }
 
     fn value(&self, key: &str) -> u64 {
-        let Ok(sum) = Replica::sum(&self.table, Direction::Incr, &DataKey::new(key));
-        sum
-    }
-
-    fn write(&mut self, update: Update, context: &mut Context<Self>) {
-        for (key, version) in update.changes.entries.iter() {
-            let old = self.table.insert(key.into(), version).unwrap_or_default();
-            context.assert(version.total >= old.total, "an increment is undone");
-        }
+        value(&self.host, key)
     }
 
     fn disconnect(&mut self, peer: usize, context: &mut Context<Self>) {
         if let Some(connection) = self.connections.remove(&peer) {
-            self.replica.stop_sending(connection.receiver);
+            self.host.replica.stop_sending(connection.receiver);
             context.cancel_timer(Timer::Timeout(peer));
         }
     }
@@ -144,7 +158,7 @@ impl Counter {
     fn connect(&mut self, peer: usize, receiver: Incarnation, context: &mut Context<Self>) {
         if self.connections.get(&peer).map(|open| open.receiver) != Some(receiver) {
             self.disconnect(peer, context);
-            assert!(self.replica.start_sending(receiver));
+            assert!(self.host.replica.start_sending_slowly(receiver));
             let request = None;
             self.connections
                 .insert(peer, Connection { receiver, request });
@@ -153,7 +167,7 @@ impl Counter {
 
     fn send_requests(&mut self, context: &mut Context<Self>) {
         for (peer, connection) in &mut self.connections {
-            if let Ok(Some(message)) = self.replica.next_message(connection.receiver, &self.table) {
+            if let Some(message) = self.host.next_message(connection.receiver) {
                 self.requests += 1;
                 let id = *connection.request.insert((self.incarnation, self.requests));
                 context.send(
@@ -178,7 +192,7 @@ impl Node for Counter {
     }
 
     fn restart(self, context: &mut Context<Self>) -> Self {
-        Counter::open(self.table, context)
+        Counter::open(self.host.table, context)
     }
 
     fn call(&mut self, id: u32, call: Value, context: &mut Context<Self>) {
@@ -186,9 +200,7 @@ impl Node for Counter {
         let Some(delta) = call["delta"].as_u64() else {
             return context.reply(id, json!({ "type": "read_ok", "value": self.value(key) }));
         };
-        let increases = vec![((Direction::Incr, DataKey::new(key)), delta)];
-        let Ok(update) = self.replica.commit(increases, &self.table);
-        self.write(update, context);
+        self.host.count(Direction::Incr, key, delta);
         self.send_requests(context);
         context.reply(id, json!({ "type": "add_ok" }));
     }
@@ -202,8 +214,7 @@ impl Node for Counter {
                     connection: 0,
                     incarnation: id.0,
                 };
-                let Ok((update, reply)) = self.replica.receive(origin, body.into(), &self.table);
-                self.write(update, context);
+                let reply = receive(&mut self.host, origin, &body.into(), context);
                 context.send(from, Packet::Reply(id, reply));
             }
             Packet::Request(..) => {}
@@ -211,7 +222,7 @@ impl Node for Counter {
                 if let Some(connection) = self.connections.get_mut(&from)
                     && connection.request.take_if(|open| *open == id).is_some()
                 {
-                    self.replica.replied(connection.receiver, &reply);
+                    self.host.replica.replied(connection.receiver, &reply);
                     context.cancel_timer(Timer::Timeout(from));
                 }
             }
@@ -242,23 +253,23 @@ impl Node for Counter {
 }
 
 /// The final view must count each acknowledged increment exactly once, or at most once if its node lost its data.
-fn counters(scenario: Scenario, defect: Option<Defect>) -> Nodes<Counter> {
+fn counters(scenario: Scenario, overwrites: bool) -> Nodes<Counter> {
     let scenario = scenario.eventual(DataType::Counter);
-    Nodes::replayed(scenario.read_your_writes(true).monotonic_reads(true)).config(defect)
+    Nodes::replayed(scenario.read_your_writes(true).monotonic_reads(true)).config(overwrites)
 }
 
 #[test]
 fn acknowledged_increments_count_exactly_once() {
-    assert_passes(counters(scenario(), None));
+    assert_passes(counters(scenario(), false));
 }
 
 #[test]
 fn counters_converge_after_data_losses() {
-    assert_passes(counters(scenario().data_losses(5), None));
+    assert_passes(counters(scenario().data_losses(5), false));
 }
 
 #[test]
 fn late_entry_that_overwrites_a_newer_one_is_found() {
-    let nodes = counters(scenario(), Some(Defect::StateOverwrites));
+    let nodes = counters(scenario(), true);
     assert_violates(nodes, "assertions", "an increment is undone");
 }

@@ -12,7 +12,7 @@ use concord_systems::counter::transfer::{
     Config, Entries, KeyRange, Listing, Message, Origin, Rebuild, Replica, Summary, Table, Update,
     Version, Visitor,
 };
-use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_systems::counter::{DataKey, Direction, Generation, keys};
 use concord_systems::map::SortedMap;
 use proptest::prelude::*;
 
@@ -73,11 +73,21 @@ impl Node {
         }
     }
 
+    /// Raises the node's own sub-counters of these keys by 1, and queues them for the peers as a publication does.
     pub(crate) fn count(&mut self, keys: impl IntoIterator<Item = usize>) {
-        let increase = |key| ((Direction::Incr, DataKey::new(&format!("{key:03}"))), 1);
-        let increases = keys.into_iter().map(increase).collect();
-        let Ok(update) = self.replica.commit(increases, &self.table);
-        self.store(&update);
+        let config = self.replica.config();
+        let raised = keys.into_iter().map(|key| {
+            let key = DataKey::new(&format!("{key:03}"));
+            let key = keys::full(Direction::Incr, &key, &config.node, &config.generation);
+            let total = self.table.entries.get(&*key).map_or(0, |old| old.total) + 1;
+            let priority = total;
+            (key, Version { priority, total })
+        });
+        let entries = Entries::from_iter(raised);
+        let Ok(_) = self.replica.import(entries.clone(), &self.table);
+        for (key, version) in entries.iter() {
+            self.table.entries.insert(key.into(), version);
+        }
     }
 
     pub(crate) fn receive(&mut self, message: Message) -> (Update, Vec<bool>) {
@@ -456,11 +466,7 @@ fn lost_ranges_are_open_and_kept_once_each_until_the_repair_ends() {
         before: Some(format!("/STATS/incr/{before}").into()),
     };
     let [low, high] = [range("a/", "c/"), range("x/", "z/")];
-    let plan = Rebuild::plan(
-        Some(vec![high.clone(), low.clone()]),
-        vec![high.clone()],
-        None,
-    );
+    let plan = Rebuild::plan(Some(vec![high.clone(), low.clone()]), vec![high.clone()]);
     assert_eq!((&plan.lost, plan.keeps_ticket), (&vec![low, high], false));
     let mut node = Node::new("b", |_| ());
     node.replica.begin_repair(plan.lost);

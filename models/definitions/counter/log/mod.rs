@@ -7,7 +7,7 @@ pub(super) mod disk;
 mod properties;
 mod store;
 
-use concord_systems::counter::wal::{Config, Defect};
+use concord_systems::counter::wal::Config;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use stateright::Model;
@@ -19,7 +19,7 @@ use crate::registry::{Budget, Precompiled};
 
 use disk::{Damage, Survivors};
 use properties::{Observed, properties, records};
-use store::{FIRST_PAGE, SECTOR, Step, Store};
+use store::{DriverBug, FIRST_PAGE, SECTOR, Step, Store};
 
 /// The maximum number of records, each of which is one bit.
 const MAX_APPENDS: u8 = 6;
@@ -30,7 +30,7 @@ struct Log {
     /// Whether a record can be appended without a sync.
     is_periodic: bool,
     faults: Faults,
-    defect: Option<Defect>,
+    bug: Option<DriverBug>,
 }
 
 /// The maximum number of events of each kind.
@@ -90,7 +90,7 @@ fn synced(is_full: bool) -> Log {
             power_failures: 1,
             damages: 1,
         },
-        defect: None,
+        bug: None,
     }
 }
 
@@ -109,7 +109,6 @@ impl Log {
             sector: SECTOR,
             page: 2 * SECTOR,
             growth: 2 * SECTOR,
-            defect: self.defect,
         }
     }
 
@@ -130,7 +129,10 @@ impl Log {
             };
             actions.extend(is_enabled.then_some(Action::Step(step)));
             if is_enabled && may_crash {
-                let changes = state.store.clone().step(step, self.config(), u8::MAX);
+                let changes = state
+                    .store
+                    .clone()
+                    .step(step, self.config(), self.bug, u8::MAX);
                 actions.extend((1..changes.unwrap_or(0)).map(|after| Action::CrashIn(step, after)));
             }
         }
@@ -193,10 +195,10 @@ impl Model for Log {
             remaining.resizes -= u8::from(resizes && !store.is_resizing());
         }
         match action {
-            Action::Step(step) => drop(store.step(step, self.config(), u8::MAX).ok()?),
+            Action::Step(step) => drop(store.step(step, self.config(), self.bug, u8::MAX).ok()?),
             Action::CrashIn(step, changes) => {
                 remaining.crashes -= 1;
-                store.step(step, self.config(), changes).err()?;
+                store.step(step, self.config(), self.bug, changes).err()?;
             }
             Action::Crash => {
                 remaining.crashes -= 1;

@@ -1,9 +1,9 @@
 //! The properties and the variants of the model `counter/log`.
 
-use concord_systems::counter::wal::{Defect, Recovered};
+use concord_systems::counter::wal::Recovered;
 use serde::Serialize;
 
-use super::store::{Opened, Step, Store, is_empty};
+use super::store::{DriverBug, Opened, Step, Store, is_empty};
 use super::{Action, Log, State};
 use crate::checker::{Claim, Stated};
 use crate::predicates::invariant;
@@ -225,117 +225,43 @@ pub(super) fn properties(model: &Log) -> Vec<Stated<Log>> {
     ]
 }
 
-const SURVIVE: &[&str] = &["acknowledged_records_survive"];
-const NOT_DAMAGE: &[&str] = &["crash_is_not_damage"];
-const SEPARATE: &[&str] = &["database_is_separate"];
-
-/// Returns a variant with one crash. The last two numbers are the power failures and the damages.
-fn variant(
-    name: &'static str,
-    violates: &'static [&'static str],
-    statement: &'static str,
-    defect: Defect,
-    [power_failures, damages]: [u8; 2],
-) -> VariantOf<Log> {
-    VariantOf::mutant(name, violates, statement, move |model: &mut Log| {
-        model.defect = Some(defect);
-        model.faults.crashes = 1;
-        model.faults.power_failures = power_failures;
-        model.faults.damages = damages;
-    })
-}
-
 fn acknowledged_before_sync() -> VariantOf<Log> {
-    variant(
+    VariantOf::mutant(
         "acknowledged_before_sync",
-        &["acknowledged_records_survive", "crash_is_not_damage"],
+        &["acknowledged_records_survive"],
         "A record is acknowledged before it is durable.",
-        Defect::NoSync,
-        [1, 0],
-    )
-}
-
-fn checksum_ignored() -> VariantOf<Log> {
-    variant(
-        "checksum_ignored",
-        &["records_apply_once"],
-        "Recovery accepts a record without checking it.",
-        Defect::NoChecksum,
-        [0, 1],
-    )
-}
-
-fn truncated_without_sync() -> VariantOf<Log> {
-    variant(
-        "truncated_without_sync",
-        SEPARATE,
-        "The anchors are erased before the truncation of the file is durable.",
-        Defect::TruncatedWithoutSync,
-        [1, 0],
+        |model: &mut Log| {
+            model.bug = Some(DriverBug::AcknowledgedBeforeSync);
+            model.faults.crashes = 1;
+            model.faults.damages = 0;
+        },
     )
 }
 
 pub(super) fn periodic_variants() -> Vec<VariantOf<Log>> {
-    vec![
-        acknowledged_before_sync(),
-        checksum_ignored(),
-        truncated_without_sync(),
-        variant(
-            "unsynced_not_flagged",
-            NOT_DAMAGE,
-            "A record does not say that the one before it was unsynced, so a power failure passes for damage.",
-            Defect::UnsyncedNotFlagged,
-            [1, 0],
-        ),
-        variant(
-            "gap_ignored",
-            &["unsynced_records_end_the_log"],
-            "Recovery applies the records that follow a lost one.",
-            Defect::GapIgnored,
-            [1, 0],
-        ),
-    ]
+    vec![acknowledged_before_sync()]
 }
 
 pub(super) fn variants() -> Vec<VariantOf<Log>> {
     vec![
         acknowledged_before_sync(),
-        checksum_ignored(),
-        variant(
-            "no_mark",
-            SURVIVE,
-            "Nothing records how far the log was durable, so damage to its end passes for a torn write.",
-            Defect::NoMark,
-            [0, 1],
-        ),
-        variant(
+        VariantOf::mutant(
             "reused_during_fold",
-            NOT_DAMAGE,
+            &["crash_is_not_damage"],
             "The space of records is reused as soon as their fold begins.",
-            Defect::ReusedDuringFold,
-            [0, 0],
-        ),
-        variant(
-            "moved_without_sync",
-            &["acknowledged_records_survive", "crash_is_not_damage"],
-            "The anchor points to the moved log before the copy is durable.",
-            Defect::MovedWithoutSync,
-            [1, 0],
-        ),
-        truncated_without_sync(),
-        variant(
-            "one_anchor",
-            NOT_DAMAGE,
-            "The anchor has only one copy, which a power failure can tear.",
-            Defect::OneAnchor,
-            [1, 0],
+            |model: &mut Log| {
+                model.bug = Some(DriverBug::ReusedDuringFold);
+                model.faults.crashes = 1;
+                model.faults.power_failures = 0;
+                model.faults.damages = 0;
+            },
         ),
         VariantOf::mutant(
             "anchors_left_different",
-            SEPARATE,
+            &["database_is_separate"],
             "Recovery keeps the two different anchors that a crash left, so later damage exposes the other.",
             |model: &mut Log| {
-                model.defect = Some(Defect::AnchorsLeftDifferent);
+                model.bug = Some(DriverBug::AnchorsLeftDifferent);
                 model.appends = 1;
                 model.faults.power_failures = 0;
             },

@@ -39,6 +39,14 @@ pub(super) enum Step {
     Adopt,
 }
 
+/// A seeded bug in the code that drives the log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum DriverBug {
+    AcknowledgedBeforeSync,
+    ReusedDuringFold,
+    AnchorsLeftDifferent,
+}
+
 /// The database. Its commits are atomic, and sync the file.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Database {
@@ -142,7 +150,13 @@ impl Store {
     }
 
     /// Takes a step, unless the process is killed after `changes` changes of the file. Returns their number.
-    pub(super) fn step(&mut self, step: Step, config: Config, changes: u8) -> Result<u8, Killed> {
+    pub(super) fn step(
+        &mut self,
+        step: Step,
+        config: Config,
+        bug: Option<DriverBug>,
+        changes: u8,
+    ) -> Result<u8, Killed> {
         let mut memory = self.memory.take().expect("the process runs");
         let database = &mut self.database;
         let file = &mut Process {
@@ -161,7 +175,11 @@ impl Store {
             (Step::Append, Some(wal)) => {
                 let record = 1 << self.appends;
                 self.appends += 1;
-                wal.append(file, &[record])?;
+                if bug == Some(DriverBug::AcknowledgedBeforeSync) {
+                    wal.append_unsynced(file, &[record])?;
+                } else {
+                    wal.append(file, &[record])?;
+                }
                 memory.unfolded |= record;
                 self.acknowledged |= memory.unfolded;
             }
@@ -180,6 +198,9 @@ impl Store {
             }
             (Step::BeginFold, Some(wal)) => {
                 memory.fold = Some((wal.begin_fold(), std::mem::take(&mut memory.unfolded)));
+                if bug == Some(DriverBug::ReusedDuringFold) {
+                    wal.end_fold();
+                }
             }
             (Step::BeginGrow | Step::Grow | Step::Shrink, Some(wal)) => {
                 let old = database.lens[0];
@@ -218,7 +239,9 @@ impl Store {
                 memory.is_closing = false;
             }
             (Step::Adopt, wal) => {
-                wal.iter_mut().try_for_each(|wal| wal.adopt(file))?;
+                if bug != Some(DriverBug::AnchorsLeftDifferent) {
+                    wal.iter_mut().try_for_each(|wal| wal.adopt(file))?;
+                }
                 database.lens = [memory.found_len.take().expect("the file was opened"); 2];
             }
             (_, None) => unreachable!("the step needs a log"),

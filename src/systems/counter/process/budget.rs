@@ -9,7 +9,7 @@ const MIN_LOG_BYTES: usize = 256 << 10;
 const MAX_SLICE_BYTES: usize = 512 << 10;
 
 /// The limits of a process, in bytes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Budget {
     /// The cached counters and their filter.
     pub counters: Capacity,

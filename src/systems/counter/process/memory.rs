@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use super::{Append, Fold, Store};
 use crate::Generation;
-use crate::transfer::{Memtable, Record, Table, Ticket, Visitor};
+use crate::transfer::{Entries, Memtable, Record, Table, Ticket, Visitor};
 use crate::wal::Checkpoint;
 
 /// A store that keeps its entries in memory, so that they end with their [`Process`](super::Process). It only measures
@@ -13,6 +13,15 @@ use crate::wal::Checkpoint;
 pub struct MemoryStore {
     folded: Memtable,
     unfolded_bytes: u64,
+}
+
+/// Creates a store that has these entries.
+impl From<Entries> for MemoryStore {
+    fn from(entries: Entries) -> Self {
+        let mut store = Self::default();
+        store.folded.insert(entries);
+        store
+    }
 }
 
 impl Table for MemoryStore {

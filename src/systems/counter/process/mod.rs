@@ -1,6 +1,6 @@
 //! The driver of a node: it decides the order of all commits, merges, syncs, folds and checkpoints.
 //!
-//! Nodes run a [`Process`] on a database file, and `counter/walks` runs the same one on a simulated disk. One lock
+//! Nodes run a [`Process`] on a database file, and the models run the same one on a simulated disk. One lock
 //! guards the process. Threads count and read cached keys through its [`Staging`], without that lock.
 
 #![allow(clippy::missing_errors_doc, reason = "each failure is an `Error`")]
@@ -17,6 +17,7 @@ mod staging;
 mod storage;
 mod store;
 
+use std::hash::{Hash, Hasher};
 use std::ops::ControlFlow;
 
 pub use alerts::Alerts;
@@ -45,7 +46,7 @@ pub type Sum = (Direction, DataKey);
 pub type Result<T, S> = std::result::Result<T, Error<<S as Table>::Error>>;
 
 /// When the log is synced.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum SyncPolicy {
     /// Clients wait for the sync of each count.
     EachCount,
@@ -132,7 +133,7 @@ pub struct Process<S: Store> {
     ticket: TicketState,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 enum TicketState {
     NotWanted,
     Wanted,
@@ -149,6 +150,32 @@ impl<S: Store + Clone> Clone for Process<S> {
             committed: self.committed.clone(),
             ..*self
         }
+    }
+}
+
+/// Covers the state that [`Clone`] copies, so that a search recognizes a process that it has seen.
+impl<S: Store + Hash> Hash for Process<S> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self {
+            replica,
+            storage,
+            staging,
+            budget,
+            syncs,
+            committed,
+            has_counted,
+            misses,
+            ticket,
+        } = self;
+        let mut committed = Vec::from_iter(committed);
+        committed.sort_unstable();
+        let flags = [
+            staging.alerts.has_any(),
+            staging.alerts.is_stopped(),
+            staging.is_in_transaction(),
+        ];
+        (replica, storage, &*staging.cache(), flags, budget, syncs).hash(state);
+        (committed, has_counted, misses, ticket).hash(state);
     }
 }
 

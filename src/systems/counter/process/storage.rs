@@ -9,7 +9,7 @@ use crate::transfer::{Entries, Memtable, Sweep, Table, Visitor};
 use crate::wal::Checkpoint;
 
 /// A store with the logged entries that its database lacks.
-#[derive(Clone)]
+#[derive(Clone, Hash)]
 pub struct Storage<S> {
     /// The disk.
     pub store: S,
@@ -21,7 +21,7 @@ pub struct Storage<S> {
 }
 
 /// A checkpoint that has begun, and that no fold has taken yet.
-#[derive(Clone)]
+#[derive(Clone, Hash)]
 struct PendingCheckpoint {
     /// The last record that the checkpoint covers.
     log_end: Checkpoint,

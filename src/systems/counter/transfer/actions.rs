@@ -12,7 +12,6 @@ use std::ops::ControlFlow;
 
 use concord_merkle::key::escape;
 
-use super::defect::Defect;
 use super::entries::{Entries, Version};
 use super::replica::{Merged, Replica};
 use super::table::{self, Table};
@@ -276,23 +275,16 @@ impl Replica {
         let stored = known.join(&changed);
         Ok(self.merge(stored, changed, None))
     }
+}
 
-    /// Adds the count entries that follow from a merge of `entries` to these, and returns the added ones. One merge
-    /// writes both, so no crash and no reader finds a tag without its count.
-    pub(super) fn add_implied<T: Table>(
-        &self,
-        entries: &mut Entries,
-        table: &T,
-    ) -> Result<Entries, T::Error> {
-        if self.config.has(Defect::ActionsOnlyRelayed) {
-            return Ok(Entries::default());
-        }
-        let implied = implied(table, entries)?;
-        if !implied.is_empty() {
-            entries.join(&implied);
-        }
-        Ok(implied)
+/// Adds the count entries that follow from a merge of `entries` to these, and returns the added ones. One merge writes
+/// both, so no crash and no reader finds a tag without its count.
+pub(super) fn add_implied<T: Table>(entries: &mut Entries, table: &T) -> Result<Entries, T::Error> {
+    let implied = implied(table, entries)?;
+    if !implied.is_empty() {
+        entries.join(&implied);
     }
+    Ok(implied)
 }
 
 /// Returns the count entries that follow from the table and `entries` together, and that both lack.

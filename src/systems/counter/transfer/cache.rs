@@ -7,8 +7,6 @@
 //!
 //! A copy of the store can still bring unpublished versions to a peer. Before each merge, the driver must therefore
 //! check [`Cache::must_publish_before`].
-//!
-//! The model `counter/cache` compares this with [`Replica::commit`](super::Replica::commit).
 
 mod merge;
 
@@ -17,9 +15,7 @@ use std::ops::{ControlFlow, Range};
 pub use merge::{Keys, LockCache, PendingMerge};
 
 use super::actions::is_shared;
-use super::defect::Defect;
 use super::entries::{ENTRY_OVERHEAD, Entries, Version};
-use super::faulty;
 use super::filter::Filter;
 use super::listing::{self, Listing};
 use super::peer_versions::{CELL_BYTES, PeerVersions, WriterId};
@@ -46,7 +42,7 @@ const MAX_SPARED: usize = 8 * EVICTED_TOGETHER;
 const RESERVED_VERSIONS: usize = 2;
 
 /// The sizes of a [`Cache`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Capacity {
     /// The number of counters at which the cache is full.
     pub counters: usize,
@@ -71,7 +67,7 @@ impl Capacity {
 }
 
 /// The working set of counters.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub struct Cache {
     /// The last two segments of this process's store keys.
     writer: String,
@@ -92,19 +88,18 @@ pub struct Cache {
     uncached: Option<Filter>,
     /// The number of counters that have counts, whether or not they are cached.
     total_counters: u64,
-    defect: Option<Defect>,
 }
 
 /// A counter with amounts that await a commit, by direction.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Staged {
     position: u32,
     amounts: [u64; 2],
 }
 
 /// The process that writes an entry.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Writer {
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum Writer {
     Own,
     Peer(WriterId),
     /// A process whose versions only the table has.
@@ -112,7 +107,7 @@ pub(super) enum Writer {
 }
 
 /// The progress of the publications, which go round the cache.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Sweep {
     round: u64,
     position: u32,
@@ -153,7 +148,6 @@ impl Cache {
             sweep: Sweep::default(),
             uncached: None,
             total_counters: 0,
-            defect: config.defect,
         }
     }
 
@@ -167,10 +161,7 @@ impl Cache {
         let Some(position) = cached.or_else(|| self.admit(direction, path)) else {
             return;
         };
-        let mut writer = self.writer_named(&key[prefix.len()..]);
-        if self.defect == Some(Defect::VersionsForgottenAtStart) {
-            writer = faulty::without_version(writer);
-        }
+        let writer = self.writer_named(&key[prefix.len()..]);
         self.add_stored(position, direction, writer, version);
     }
 
@@ -377,11 +368,7 @@ impl Cache {
         for (key, version) in stored.iter() {
             let prefix = prefix_of(key).expect("it is a sub-counter");
             let (direction, _) = split_prefix(prefix).expect("it is a sub-counter");
-            let writer = match (self.writer_named(&key[prefix.len()..]), self.defect) {
-                (Writer::Own, Some(Defect::EvictedTotalForgotten)) => continue,
-                (writer, Some(Defect::EvictedVersionsForgotten)) => faulty::without_version(writer),
-                (writer, _) => writer,
-            };
+            let writer = self.writer_named(&key[prefix.len()..]);
             self.add_stored(position, direction, writer, version);
         }
         position
@@ -478,9 +465,6 @@ impl Cache {
 
     /// Returns the progress at which every commit so far will have been published.
     pub fn sweep_end(&self) -> Sweep {
-        if self.defect == Some(Defect::SweepEndsEarly) {
-            return self.sweep;
-        }
         Sweep {
             // A counter behind the current position is reached only in the next round.
             round: self.sweep.round + 1,

@@ -7,7 +7,7 @@
 const PROBES: u32 = 4;
 
 /// A set of hashes with false positives.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub struct Filter(Vec<u64>);
 
 impl Filter {

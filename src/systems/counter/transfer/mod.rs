@@ -5,14 +5,10 @@
 //!
 //! Entries stay in a [`Table`] that the driver provides, and the counters in use in a [`Cache`], so memory does not
 //! grow with the store. `concord list counter` shows the models.
-//!
-//! Nodes set no [`Defect`], so a reader can skip the early return with which some functions enter a seeded bug.
 
 pub(crate) mod actions;
 mod cache;
-mod defect;
 mod entries;
-mod faulty;
 mod filter;
 mod lag;
 mod listing;
@@ -36,7 +32,6 @@ mod window;
 
 pub use actions::Action;
 pub use cache::{Cache, Cached, Capacity, Keys, LockCache, PendingMerge, Published, Sweep};
-pub use defect::Defect;
 pub use entries::{Changes, Entries, Version};
 pub use filter::Filter;
 pub use lag::Lag;

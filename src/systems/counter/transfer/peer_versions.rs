@@ -4,6 +4,8 @@
 //! are full, the writer that has been silent longest loses its cell. A missing cell stands for a missing entry only
 //! until its writer has lost one.
 
+use std::hash::{Hash, Hasher};
+
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 
@@ -26,7 +28,7 @@ const WRITER_BYTES: usize = 80;
 const MIN_LIST_BYTES: usize = 1 << 10;
 
 /// The index of a writer in the list.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct WriterId(u32);
 
 #[derive(Clone, Debug)]
@@ -43,7 +45,7 @@ pub(super) struct PeerVersions {
     clock: u64,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Writer {
     /// Whether each of its entries of a cached counter has a cell.
     is_complete: bool,
@@ -52,7 +54,7 @@ struct Writer {
     lanes: [u8; 2],
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct Cell {
     total: u64,
     priority: u32,
@@ -240,6 +242,27 @@ impl PeerVersions {
         }
         forget(&lanes[oldest][index], &mut self.writers);
         Some(oldest)
+    }
+}
+
+impl Hash for PeerVersions {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self {
+            ids,
+            writers,
+            list_bytes,
+            max_list_bytes,
+            pages,
+            page_bits,
+            max_lanes,
+            clock,
+        } = self;
+        let mut names = vec![""; ids.len()];
+        for (name, id) in ids {
+            names[id.0 as usize] = name;
+        }
+        (names, writers, list_bytes, max_list_bytes).hash(state);
+        (pages, page_bits, max_lanes, clock).hash(state);
     }
 }
 

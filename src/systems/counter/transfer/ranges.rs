@@ -9,9 +9,7 @@ use concord_base::map::SortedMap;
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::defect::Defect;
 use super::entries::{ENTRY_OVERHEAD, Entries};
-use super::faulty;
 use super::message::{Digester, RangeDigest};
 use super::replica::Config;
 use super::table::Table;
@@ -82,9 +80,6 @@ impl CoarseRanges {
         table: &dyn Table<Error = E>,
         config: &Config,
     ) -> Result<Option<RangeDigest>, E> {
-        if config.has(Defect::DigestOfKeys) {
-            return faulty::starting_at(self, first, table, config);
-        }
         if let Some(known) = self.known_at(first) {
             return Ok(Some(known.clone()));
         }

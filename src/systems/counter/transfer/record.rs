@@ -23,7 +23,7 @@ const LOCAL: u8 = 4;
 const MIN_SORTED: usize = 1 << 14;
 
 /// Encodes the payload of one record.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Hash, Debug, Default)]
 pub struct Record {
     bytes: Vec<u8>,
     last_key: Vec<u8>,

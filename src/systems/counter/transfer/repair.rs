@@ -6,8 +6,6 @@
 use serde::Serialize;
 
 use super::actions::Action;
-use super::defect::Defect;
-use super::faulty;
 use super::replica::Replica;
 use crate::keys;
 use crate::{DataKey, Direction};
@@ -45,14 +43,7 @@ pub struct Rebuild {
 impl Rebuild {
     /// Plans the rebuild of a store whose entries have these `gaps`. `pending` has the lost ranges that the store
     /// records from an unfinished repair, or is `None` if that record may itself be lost.
-    pub fn plan(
-        pending: Option<Vec<KeyRange>>,
-        gaps: Vec<KeyRange>,
-        defect: Option<Defect>,
-    ) -> Self {
-        if let Some(defect) = defect {
-            return faulty::plan(pending, gaps, defect);
-        }
+    pub fn plan(pending: Option<Vec<KeyRange>>, gaps: Vec<KeyRange>) -> Self {
         let mut lost = pending.unwrap_or_else(|| vec![KeyRange::default()]);
         lost.extend(gaps);
         lost.sort();
@@ -77,9 +68,6 @@ impl Replica {
 
     /// Returns whether a read of this counter must be refused, because it could include a lost entry. O(lost ranges).
     pub fn refuses_read(&self, key: &DataKey) -> bool {
-        if self.config.has(Defect::ReadsDuringRepair) {
-            return false;
-        }
         let is_lost = |direction| {
             let prefix = keys::prefix(direction, key);
             let mut ranges = self.lost.iter();
@@ -101,9 +89,6 @@ impl Replica {
     /// The entries of direct peers do not suffice, since they may be repairing too. A repair does not lower the depth
     /// that a replica reports, so such replicas do not wait for each other.
     pub fn end_repair(&mut self) -> bool {
-        if self.config.has(Defect::RepairByNeighbors) {
-            return faulty::end_repair(self);
-        }
         let ends = self.is_repairing() && !self.required.is_empty() && self.is_complete();
         if ends {
             self.lost.clear();

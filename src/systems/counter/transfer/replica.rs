@@ -1,4 +1,4 @@
-//! A replica that replicates by state transfer: its commits, merges and peer connections.
+//! A replica that replicates by state transfer: its publications, merges and peer connections.
 //!
 //! A replica counts only in the entries of its own generation, and a read adds up the entries of all generations. A
 //! node that has lost its disk starts a new generation, so its new counts never compete with those that its peers kept.
@@ -10,10 +10,9 @@ use std::time::Duration;
 use concord_base::map::SortedMap;
 use serde::Serialize;
 
+use super::actions::add_implied;
 use super::cache::Published;
-use super::defect::Defect;
 use super::entries::{Changes, Entries, Version, sorted};
-use super::faulty;
 use super::message::{Message, RangeDigest, Reply};
 use super::prefetch::Prefetched;
 use super::ranges::CoarseRanges;
@@ -70,8 +69,6 @@ pub struct Config {
     pub message_bytes: usize,
     /// The number of hops that [`Replica::is_complete`] covers.
     pub max_depth: u8,
-    /// The seeded bug of a model's variant.
-    pub defect: Option<Defect>,
 }
 
 impl Config {
@@ -89,7 +86,6 @@ impl Config {
             max_pending_bytes: 1 << 20,
             message_bytes: 2 << 20,
             max_depth: 16,
-            defect: None,
         }
     }
 
@@ -99,18 +95,9 @@ impl Config {
         push_writer(&self.node, &self.generation, &mut writer);
         writer
     }
-
-    pub(super) fn has(&self, defect: Defect) -> bool {
-        self.defect == Some(defect)
-    }
-
-    #[inline]
-    pub(super) fn has_any(&self, defects: &[Defect]) -> bool {
-        self.defect.is_some_and(|defect| defects.contains(&defect))
-    }
 }
 
-/// The result of a replica's step. The caller must store the changed entries, atomically, before it does anything else
+/// The result of [`Replica::receive`]. The caller must store the changed entries, atomically, before it does anything else
 /// with the replica or acknowledges the step.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
@@ -145,34 +132,38 @@ impl Merged {
 /// The replication state of a node: what it owes to each peer, and how far it has caught up with them.
 ///
 /// ```
-/// use concord_counter::transfer::{Config, Memtable, Origin, Replica};
+/// use concord_counter::process::{Flush, Incoming, MemoryStore, Options, Process};
+/// use concord_counter::shell::Live;
+/// use concord_counter::transfer::{Config, Origin};
 /// use concord_counter::{DataKey, Direction, Generation};
 ///
-/// let mut a = Replica::new(Config::new("a", Generation([1; 16])));
-/// let mut b = Replica::new(Config::new("b", Generation([2; 16])));
-/// let (mut table_a, mut table_b) = (Memtable::default(), Memtable::default());
+/// let open = |name, generation| {
+///     let options = Options::new(Config::new(name, Generation([generation; 16])));
+///     Process::open(MemoryStore::default(), options, Live::new())
+/// };
+/// let (Ok(mut a), Ok(mut b)) = (open("a", 1), open("b", 2));
 /// let likes = DataKey::new("likes");
-/// let Ok(update) = a.commit(vec![((Direction::Incr, likes.clone()), 3)], &table_a);
-/// table_a.insert(update.changes.entries);
+/// a.stage(&(Direction::Incr, likes.clone()), 3)?;
+/// a.commit(&[], Flush::Synced)?;
+/// a.publish_slice()?;
 ///
 /// let from_a = Origin { node: "a", connection: 1, incarnation: 10 };
 /// let incarnation_of_b = 20;
-/// a.start_sending(incarnation_of_b);
-/// while let Ok(Some(message)) = a.next_message(incarnation_of_b, &table_a) {
-///     let Ok((update, reply)) = b.receive(from_a, message, &table_b);
-///     table_b.insert(update.changes.entries);
-///     a.replied(incarnation_of_b, &reply);
+/// a.replica.start_sending(incarnation_of_b);
+/// while let Some(message) = a.next_message(incarnation_of_b)? {
+///     let mut incoming = Incoming::new(vec![message]);
+///     b.receive(from_a, &mut incoming)?;
+///     a.replica.replied(incarnation_of_b, &incoming.reply);
 /// }
-/// assert_eq!(Replica::sum(&table_b, Direction::Incr, &likes), Ok(3));
+/// assert_eq!(b.sums(&likes)?, [3, 0]);
+/// # Ok::<(), concord_counter::process::Error<std::convert::Infallible>>(())
 /// ```
 ///
 /// After an error of the [`Table`], create a new replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Replica {
     pub(super) config: Config,
-    /// The sub-counters that this process wrote, so that a commit reads nothing.
-    own: SortedMap<Arc<str>, Version>,
-    pub(super) senders: SortedMap<Incarnation, Sender>,
+    senders: SortedMap<Incarnation, Sender>,
     /// The depth (hops caught up, CTR-25) that each incoming connection last reported, by peer name and connection
     /// number.
     depths: SortedMap<(Arc<str>, u64), Option<u8>>,
@@ -185,7 +176,7 @@ pub struct Replica {
     #[serde(skip_serializing_if = "Option::is_none")]
     summary: Option<Summary>,
     #[serde(skip_serializing_if = "CoarseRanges::is_empty")]
-    pub(super) coarse: CoarseRanges,
+    coarse: CoarseRanges,
     /// The last report of each incoming connection that has sent one, and the process that sent it (CTR-40).
     #[serde(skip_serializing_if = "SortedMap::is_empty")]
     reports: SortedMap<(Arc<str>, u64), (Incarnation, Report)>,
@@ -200,7 +191,6 @@ impl Replica {
     pub fn new(config: Config) -> Self {
         Self {
             config,
-            own: SortedMap::new(),
             senders: SortedMap::new(),
             depths: SortedMap::new(),
             required: Vec::new(),
@@ -227,11 +217,6 @@ impl Replica {
     /// Returns the coarse ranges whose digests the replica keeps (CTR-39).
     pub fn kept_digests(&self) -> impl Iterator<Item = &RangeDigest> {
         self.coarse.iter()
-    }
-
-    /// Returns whether this process has committed an increment or a decrement.
-    pub fn has_counted(&self) -> bool {
-        !self.own.is_empty()
     }
 
     /// Returns the sum of one direction of a counter, saturating (CTR-9, CTR-30). O(sub-counters).
@@ -264,55 +249,8 @@ impl Replica {
         Ok(sum)
     }
 
-    /// Adds these amounts to the replica's own sub-counters (CTR-22), saturating. The caller refuses amounts that do
-    /// not fit (CTR-30).
-    ///
-    /// # Errors
-    /// If the table cannot be read.
-    pub fn commit<T: Table>(
-        &mut self,
-        increases: Vec<((Direction, DataKey), u64)>,
-        table: &T,
-    ) -> Result<Update, T::Error> {
-        if self.config.has(Defect::ResumeFromZero) {
-            return faulty::commit(self, increases, table);
-        }
-        let Config {
-            node, generation, ..
-        } = &self.config;
-        // Each key ends with the node and its generation, so no other process writes it.
-        let full = |(direction, key): &_| keys::full(*direction, key, node, generation).into();
-        let keys: Vec<Arc<str>> = increases.iter().map(|(counter, _)| full(counter)).collect();
-        // A resumed generation must continue its stored totals, so each is read before its first commit.
-        if self.config.is_resumed {
-            let new = keys.iter().filter(|key| !self.own.contains(key));
-            let new = new.map(|key| (key, Version::default())).collect();
-            for (key, version) in table::lookup(table, &new)?.iter() {
-                self.own.insert(key.into(), version);
-            }
-        }
-        let mut written = Entries::default();
-        for (key, (_, amount)) in keys.into_iter().zip(&increases) {
-            let version = self.own.or_default(Arc::clone(&key));
-            let previous = std::mem::replace(version, version.after_commit(*amount));
-            if let Some(summary) = &mut self.summary {
-                summary.replace(&key, previous, *version);
-            }
-            written.push(&key, *version);
-        }
-        let entries = sorted(written);
-        self.enqueue(&entries, None);
-        Ok(Update {
-            changes: Changes { entries, increases },
-            merged: 0,
-        })
-    }
-
     /// Queues the versions that a [`Cache`](super::Cache) has committed for the peers, and returns them for the table.
     pub fn publish(&mut self, published: Published) -> Entries {
-        if self.config.has(Defect::SummaryOmitsCommits) {
-            return faulty::publish(self, published);
-        }
         if let Some(summary) = &mut self.summary {
             summary.apply(published.summary_change);
         }
@@ -336,9 +274,6 @@ impl Replica {
         mut entries: Entries,
         origin: Option<Incarnation>,
     ) -> Merged {
-        if self.config.has(Defect::StateOverwrites) {
-            return faulty::merge(self, stored, entries, origin);
-        }
         entries.retain_newer(&mut stored);
         if let Some(summary) = &mut self.summary {
             for ((key, new), old) in entries.iter().zip(&stored) {
@@ -361,16 +296,13 @@ impl Replica {
         mut entries: Entries,
         table: &T,
     ) -> Result<Merged, T::Error> {
-        self.add_implied(&mut entries, table)?;
+        add_implied(&mut entries, table)?;
         let stored = table::lookup(table, &entries)?.into_versions();
         Ok(self.merge(stored, entries, None))
     }
 
     /// Queues changed entries for every peer but `origin`.
     pub(super) fn enqueue(&mut self, changed: &Entries, origin: Option<Incarnation>) {
-        if self.config.has_any(faulty::ENQUEUE) {
-            return faulty::enqueue(self, changed, origin);
-        }
         // A kept digest would hide these changes from the next pass (CTR-39).
         self.coarse.invalidate(changed);
         self.prefetched.update(changed);
@@ -514,22 +446,9 @@ impl Replica {
         peer: Incarnation,
         table: &T,
     ) -> Result<Option<Message>, T::Error> {
-        if self.config.has_any(faulty::NEXT_MESSAGE) {
-            return faulty::next_message(self, peer, table);
-        }
         // A replica sends even during its repair. Otherwise two repairing replicas would wait for each other.
-        self.next_message_at(self.depth(), peer, table)
-    }
-
-    /// Returns the next message for a peer, from a replica that has caught up within `depth` hops.
-    pub(super) fn next_message_at<T: Table>(
-        &mut self,
-        depth: u8,
-        peer: Incarnation,
-        table: &T,
-    ) -> Result<Option<Message>, T::Error> {
         let context = Context {
-            depth,
+            depth: self.depth(),
             new_report: self.new_report_for(peer),
             config: &self.config,
             summary: self.summary,
@@ -567,10 +486,7 @@ impl Replica {
 
     /// Passes the sources that a peer reports to its sender. A connection that is about to time out may still have an
     /// older report, so only the sources in all of them count.
-    pub(super) fn update_sources(&mut self, peer: Incarnation) {
-        if self.config.has_any(faulty::UPDATE_SOURCES) {
-            return faulty::update_sources(self, peer);
-        }
+    fn update_sources(&mut self, peer: Incarnation) {
         let reports = self.reports.values().filter(|(origin, _)| *origin == peer);
         let reported: Vec<&Vec<Writer>> = reports.map(|(_, report)| &report.sources).collect();
         let mut writers = reported.first().map_or(Vec::new(), |first| first.to_vec());
@@ -687,14 +603,11 @@ impl Replica {
     }
 
     /// Returns, for each of a peer's ranges, whether this replica's entries differ.
-    pub(super) fn compare<E>(
+    fn compare<E>(
         &mut self,
         ranges: &[RangeDigest],
         table: &dyn Table<Error = E>,
     ) -> Result<Reply, E> {
-        if self.config.has(Defect::DigestOfKeys) {
-            return faulty::compare(self, ranges, table);
-        }
         let summary = self.summary.map(Summary::range);
         let differs = ranges.iter().map(|range| match &summary {
             Some(summary) if range == summary => Ok(false),
@@ -711,15 +624,12 @@ impl Replica {
 
     /// Returns whether the replica has caught up with every node within [`Config::max_depth`] hops (CTR-25).
     pub fn is_complete(&self) -> bool {
-        if self.config.has(Defect::CompleteByNeighbors) {
-            return faulty::is_complete(self);
-        }
         self.depth() == self.config.max_depth
     }
 
     /// Returns the number of hops within which this replica has caught up: one more than the least depth of its
     /// required and connected peers, or 0 if one has reported none (CTR-25).
-    pub(super) fn depth(&self) -> u8 {
+    fn depth(&self) -> u8 {
         let max_depth = self.config.max_depth;
         let via = |peer: &str| {
             let connections = self.depths.iter().filter(|((name, _), _)| **name == *peer);

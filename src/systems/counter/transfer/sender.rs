@@ -34,7 +34,7 @@ const WINDOWS_PER_PAGE: usize = 8;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Sender {
     /// Whether a new pass is needed: at the start, and after changes were dropped or omitted in vain.
-    pub(super) needs_pass: bool,
+    needs_pass: bool,
     /// The key at which the comparison of coarse ranges continues.
     #[serde(skip_serializing_if = "Option::is_none")]
     cursor: Option<String>,
@@ -44,21 +44,21 @@ pub(super) struct Sender {
     /// The parts of the table that remain to be compared page by page, in ascending order.
     spans: VecDeque<Span>,
     /// The page of entries whose digests are in flight. After the reply, only the entries in ranges that differ.
-    pub(super) page: Entries,
+    page: Entries,
     /// The changed entries that are queued for the peer.
     pending: Queue,
     /// The rest of a queue that was too large for one message. Later changes wait, so that it ends.
-    pub(super) batch: Queue,
+    batch: Queue,
     /// The depth that the last message of the batch reports.
-    pub(super) batch_depth: Option<u8>,
-    pub(super) in_flight: Option<InFlight>,
+    batch_depth: Option<u8>,
+    in_flight: Option<InFlight>,
     /// The message in flight, while it waits for the next connection (CTR-45).
     #[serde(skip)]
     kept: Option<Box<Message>>,
     /// Whether the pass goes before the queue. They take turns, so that neither starves the other.
     is_turn_of_pass: bool,
     /// The depth (hops caught up, CTR-25) that was last reported to the peer.
-    pub(super) reported_depth: Option<u8>,
+    reported_depth: Option<u8>,
     #[serde(skip_serializing_if = "Option::is_none")]
     last_report: Option<Report>,
     #[serde(skip_serializing_if = "Sources::is_empty")]
@@ -81,14 +81,14 @@ pub(super) struct Suspension {
 
 /// The keys from `first` to `last`, inclusive, or to the end of the table.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-pub(super) struct Span {
+struct Span {
     first: String,
     last: Option<String>,
 }
 
 /// The kind of message that awaits its reply.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(super) enum InFlight {
+enum InFlight {
     Summary,
     CoarseRanges(Vec<Span>),
     /// The digests of the entries of the page at these indices.
@@ -115,7 +115,7 @@ impl Sender {
         }
     }
 
-    pub(super) fn has_begun_pass(&self) -> bool {
+    fn has_begun_pass(&self) -> bool {
         let is_comparing = matches!(
             self.in_flight,
             Some(InFlight::Summary | InFlight::CoarseRanges(_))

@@ -41,7 +41,7 @@ impl Field {
 }
 
 /// The committed state of a counter. The default is a free slot.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 #[repr(align(64))]
 pub(super) struct Slot {
     buffer: Buffer,
@@ -53,7 +53,7 @@ pub(super) struct Slot {
 }
 
 /// The first `len` bytes are used. At least a [`WORD`] follows the numbers.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 enum Buffer {
     Inline { len: u8, bytes: [u8; INLINE_BYTES] },
     Heap { len: usize, bytes: Box<[u8]> },

@@ -1,5 +1,6 @@
 //! A hash table of [`Slot`]s, each of which keeps its position until it is removed.
 
+use std::hash::{self, Hasher};
 use std::ops::{Index, IndexMut, Range};
 
 use hashbrown::HashTable;
@@ -172,6 +173,23 @@ impl Slots {
 /// Stands for the function with which an index would hash its entries if it had to grow.
 fn has_room(_: &u32) -> u64 {
     unreachable!("the index has room")
+}
+
+/// Omits the hasher and the indexes, which only find the slots.
+impl hash::Hash for Slots {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self {
+            hasher: _,
+            index: _,
+            old_index: _,
+            unmigrated,
+            len,
+            pages,
+            free,
+            heap_bytes,
+        } = self;
+        (unmigrated, len, pages, free, heap_bytes).hash(state);
+    }
 }
 
 impl Index<u32> for Slots {

@@ -16,15 +16,12 @@
 )]
 
 mod anchor;
-mod defect;
-mod faulty;
 mod order;
 mod recovery;
 
 use std::ops::Range;
 
 use anchor::{Anchor, Mark};
-pub use defect::Defect;
 pub use order::{Host, Note};
 pub use recovery::Recovered;
 use serde::Serialize;
@@ -68,7 +65,6 @@ pub struct Config {
     pub page: u64,
     /// The unit in which the area grows: a multiple of `page`.
     pub growth: u64,
-    pub defect: Option<Defect>,
 }
 
 impl Config {
@@ -77,17 +73,7 @@ impl Config {
         sector: 512,
         page: 4096,
         growth: 64 << 10,
-        defect: None,
     };
-
-    fn has(&self, defect: Defect) -> bool {
-        self.defect == Some(defect)
-    }
-
-    #[inline]
-    fn has_any(&self, defects: &[Defect]) -> bool {
-        self.defect.is_some_and(|defect| defects.contains(&defect))
-    }
 }
 
 /// The database's record of its log.
@@ -162,9 +148,6 @@ impl Wal {
     /// Makes both copies of the anchor equal, before the database of an opened file writes. A crash may have left them
     /// different, and damage to one would then expose the other.
     pub fn adopt<F: File>(&mut self, file: &mut F) -> Result<(), F::Error> {
-        if self.config.has(Defect::AnchorsLeftDifferent) {
-            return Ok(());
-        }
         self.write_anchor(file, &self.anchor.encode())
     }
 
@@ -206,9 +189,6 @@ impl Wal {
 
     /// Appends a record, and returns once it and all earlier ones are durable.
     pub fn append<F: File>(&mut self, file: &mut F, payload: &[u8]) -> Result<(), F::Error> {
-        if self.config.has(Defect::NoSync) {
-            return faulty::append(self, file, payload);
-        }
         // A durable write covers only its own bytes, so earlier unsynced records need a sync of the whole file.
         if self.unsynced().is_some() {
             self.append_unsynced(file, payload)?;
@@ -234,9 +214,6 @@ impl Wal {
 
     /// Encodes the next record and reserves its space. Returns its offset in the file, and the bytes to write there.
     fn place<F: File>(&mut self, file: &mut F, payload: &[u8]) -> Result<(u64, Vec<u8>), F::Error> {
-        if self.config.has_any(faulty::PLACE) {
-            return faulty::place(self, file, payload);
-        }
         // Without the flag, a power failure that keeps this record and loses the previous one would pass for damage.
         let follows_unsynced = self.unsynced().is_some();
         self.last += 1;
@@ -278,9 +255,6 @@ impl Wal {
     /// Writes the numbers of the last durable and the last written record. The mark is not synced, so that a commit
     /// costs only one sync. An outdated mark claims too little, never too much.
     fn write_mark<F: File>(&self, file: &mut F) -> Result<(), F::Error> {
-        if self.config.has(Defect::NoMark) {
-            return Ok(());
-        }
         let mark = Mark {
             durable: self.durable,
             written: self.last,
@@ -325,9 +299,6 @@ impl Wal {
 
     /// Begins a fold of all records so far. Returns the checkpoint that the database must store together with them.
     pub fn begin_fold(&mut self) -> Checkpoint {
-        if self.config.has(Defect::ReusedDuringFold) {
-            return faulty::begin_fold(self);
-        }
         for extent in &mut self.used {
             extent.is_folding = true;
         }
@@ -375,9 +346,6 @@ impl Wal {
 
     /// Moves the area to `start`, which must not be before its end.
     fn move_area<F: File>(&mut self, file: &mut F, start: u64) -> Result<(), F::Error> {
-        if self.config.has(Defect::MovedWithoutSync) {
-            return faulty::move_area(self, file, start);
-        }
         self.copy_area(file, start)?;
         // The copy must be durable before an anchor points to it.
         file.sync()?;
@@ -399,9 +367,6 @@ impl Wal {
 
     /// Removes the log from the file, once all its records are folded. The database may then delete its checkpoint.
     pub fn remove<F: File>(mut self, file: &mut F) -> Result<(), F::Error> {
-        if self.config.has(Defect::TruncatedWithoutSync) {
-            return faulty::remove(&mut self, file);
-        }
         file.set_size(self.anchor.database_len)?;
         // Without an anchor, the whole file counts as the database, so the truncation must be durable first.
         file.sync()?;
@@ -410,9 +375,6 @@ impl Wal {
 
     /// Replaces both copies of the anchor. The current one goes last, so that a torn write never exposes an older one.
     fn write_anchor<F: File>(&mut self, file: &mut F, bytes: &[u8]) -> Result<(), F::Error> {
-        if self.config.has(Defect::OneAnchor) {
-            return faulty::write_anchor(self, file, bytes);
-        }
         for copy in [1 - self.current_copy, self.current_copy] {
             file.write_durably(anchor::offset(&self.config, copy), bytes)?;
         }

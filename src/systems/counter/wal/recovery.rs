@@ -9,7 +9,7 @@ use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::anchor::Mark;
-use super::{Checkpoint, Config, File, Wal, faulty};
+use super::{Checkpoint, Config, File, Wal};
 
 const NUMBER_SIZE: usize = size_of::<u64>();
 const HEADER_SIZE: usize = 3 * NUMBER_SIZE;
@@ -45,7 +45,7 @@ fn number(bytes: &[u8], offset: usize) -> Option<u64> {
 }
 
 /// Returns the position of the payload of the record at `start`, unless the record reaches beyond `bytes`.
-pub(super) fn payload_at(bytes: &[u8], start: usize) -> Option<Range<usize>> {
+fn payload_at(bytes: &[u8], start: usize) -> Option<Range<usize>> {
     let len = usize::try_from(number(bytes, start + 2 * NUMBER_SIZE)?).ok()?;
     let end = len.checked_add(start + HEADER_SIZE)?;
     number(bytes, end).map(|_| start + HEADER_SIZE..end)
@@ -63,11 +63,11 @@ fn intact_payload_at(bytes: &[u8], start: usize) -> Option<Range<usize>> {
 pub struct Recovered {
     checkpoint: Checkpoint,
     /// The contents of `area`.
-    pub(super) bytes: Vec<u8>,
+    bytes: Vec<u8>,
     /// The payloads of the intact records by sequence number, including folded ones that were not yet overwritten.
-    pub(super) records: BTreeMap<u64, Range<usize>>,
+    records: BTreeMap<u64, Range<usize>>,
     /// The sequence number of the last record that counts: it was durable, or follows such a one without a gap.
-    pub(super) last: u64,
+    last: u64,
     /// The sequence number of the last record that is known to have been written.
     written: u64,
     /// The position in the file of the header of the record after `last`, if that record is broken.
@@ -86,9 +86,6 @@ impl Recovered {
         wal: Option<&Wal>,
         checkpoint: Checkpoint,
     ) -> Result<Self, F::Error> {
-        if config.has_any(faulty::READ) {
-            return faulty::read(file, &config, wal, checkpoint);
-        }
         let mut scan = Scan::begin(file, &config, wal, checkpoint)?;
         scan.find_records();
         Ok(scan.finish())
@@ -143,15 +140,15 @@ impl Recovered {
 }
 
 /// A search of the log's area for records.
-pub(super) struct Scan {
-    pub(super) log: Recovered,
+struct Scan {
+    log: Recovered,
     /// The positions in the file of the headers of broken records, by sequence number.
     broken: BTreeMap<u64, Range<u64>>,
 }
 
 impl Scan {
     /// Reads the area and the mark.
-    pub(super) fn begin<F: File>(
+    fn begin<F: File>(
         file: &F,
         config: &Config,
         wal: Option<&Wal>,
@@ -179,7 +176,7 @@ impl Scan {
         })
     }
 
-    pub(super) fn find_records(&mut self) {
+    fn find_records(&mut self) {
         let mut offset = 0;
         while let Some(start) = self.next_header(offset) {
             offset = self.add(start, intact_payload_at(&self.log.bytes, start));
@@ -187,14 +184,14 @@ impl Scan {
     }
 
     /// Returns the first position of the log's id from `offset` on.
-    pub(super) fn next_header(&self, offset: usize) -> Option<usize> {
+    fn next_header(&self, offset: usize) -> Option<usize> {
         let id = self.log.checkpoint.id.to_le_bytes();
         let mut windows = self.log.bytes[offset..].windows(id.len());
         Some(offset + windows.position(|found| found == id)?)
     }
 
     /// Adds the record at `start`, which is broken if it has no payload. Returns the offset at which the search goes on.
-    pub(super) fn add(&mut self, start: usize, payload: Option<Range<usize>>) -> usize {
+    fn add(&mut self, start: usize, payload: Option<Range<usize>>) -> usize {
         let Self { log, broken } = self;
         let flagged = number(&log.bytes, start + NUMBER_SIZE).unwrap_or_default();
         let sequence = flagged & !FOLLOWS_UNSYNCED;
@@ -213,12 +210,12 @@ impl Scan {
     }
 
     /// Returns the greatest sequence number of an intact record, or 0.
-    pub(super) fn end(&self) -> u64 {
+    fn end(&self) -> u64 {
         self.log.records.keys().next_back().copied().unwrap_or(0)
     }
 
     /// Returns the log, which ends at the first gap among its unsynced records.
-    pub(super) fn finish(self) -> Recovered {
+    fn finish(self) -> Recovered {
         let end = self.end();
         let Self {
             mut log,

@@ -10,22 +10,21 @@ use std::fmt;
 
 use common::soak;
 use concord_node::{Context, Node, Nodes};
-use concord_systems::counter::transfer::{
-    Config, Defect, Message, Origin, Replica, Reply, Summary, Update, Version,
-};
-use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_systems::counter::transfer::{Config, Message, Origin, Reply};
+use concord_systems::counter::{Direction, Generation};
 use serde::{Deserialize, Serialize};
 
 use super::Topology::{self, Line, Mesh, Ring};
 use super::{Case, assert_proved, assert_refuted};
 use crate::NAMES;
-use crate::counter::{Body, Table};
+use crate::counter::host::{Host, Table};
+use crate::counter::{Body, receive, value};
 
 /// What the glue leaves out.
 const RESTRICTIONS: &[&str] = &[
     "no handshake: a connection reopens at once, a peer's index is its incarnation, and a connection can outlast a \
      crash of its receiver",
-    "no cache, log or database: `Replica::commit` counts, and each step is durable",
+    "no log or database: the cache is loaded anew for each step, which is published at once and durable",
     "no decrement, second key, pass of several pages, or overflow of a queue",
     "no repair or resumed generation, and no depths behind `Replica::is_complete`",
 ];
@@ -37,7 +36,7 @@ struct Setup {
     topology: Topology,
     /// Whether connections break without a crash of their sender.
     has_resets: bool,
-    defect: Option<Defect>,
+    overwrites: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -51,9 +50,8 @@ enum Packet {
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Counter {
-    replica: Replica,
-    /// The disk. Each step writes to it atomically.
-    table: Table,
+    /// Its table is the disk, to which each step writes atomically.
+    host: Host,
     /// The request that awaits a reply, for each neighbor.
     requests: BTreeMap<usize, Option<Message>>,
 }
@@ -61,7 +59,7 @@ struct Counter {
 // The checker renders every local state, so this omits the replica.
 impl fmt::Debug for Counter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} entries", self.table.len())
+        write!(f, "{} entries", self.host.table.len())
     }
 }
 
@@ -74,42 +72,26 @@ impl Counter {
         let generation = table.keys().filter(|key| key.contains(&infix)).count();
         let mut config = Config::new(name, Generation((generation as u128).to_be_bytes()));
         config.max_depth = 0;
-        config.defect = setup.defect;
-        let mut replica = Replica::new(config);
-        let mut summary = Summary::default();
-        for (key, version) in table.iter() {
-            summary.replace(key, Version::default(), *version);
-        }
-        replica.set_summary(summary);
+        let mut host = Host::open(config, table);
+        host.overwrites = setup.overwrites;
         let mut requests = BTreeMap::new();
         for peer in setup.topology.neighbors(context.node(), context.nodes()) {
-            replica.set_depth(NAMES[peer], 0, Some(0));
-            assert!(replica.start_sending(peer as u64));
+            host.replica.set_depth(NAMES[peer], 0, Some(0));
+            assert!(host.replica.start_sending(peer as u64));
             requests.insert(peer, None);
             if setup.has_resets {
                 context.send(peer, Packet::Reset);
             }
         }
         context.set_timer((), None);
-        let mut counter = Counter {
-            replica,
-            table,
-            requests,
-        };
+        let mut counter = Counter { host, requests };
         counter.send_requests(context);
         counter
     }
 
-    fn write(&mut self, update: Update, context: &mut Context<Self>) {
-        for (key, version) in update.changes.entries.iter() {
-            let old = self.table.insert(key.into(), version).unwrap_or_default();
-            context.assert(version.total >= old.total, "an increment is undone");
-        }
-    }
-
     fn send_requests(&mut self, context: &mut Context<Self>) {
         for (peer, request) in &mut self.requests {
-            if let Ok(Some(message)) = self.replica.next_message(*peer as u64, &self.table) {
+            if let Some(message) = self.host.next_message(*peer as u64) {
                 context.send(*peer, Packet::Request(message.clone().into()));
                 *request = Some(message);
             }
@@ -129,13 +111,11 @@ impl Node for Counter {
     }
 
     fn restart(self, context: &mut Context<Self>) -> Self {
-        Counter::open(self.table, context)
+        Counter::open(self.host.table, context)
     }
 
     fn call(&mut self, id: u32, number: u8, context: &mut Context<Self>) {
-        let increases = vec![((Direction::Incr, DataKey::new(KEY)), amount(number))];
-        let Ok(update) = self.replica.commit(increases, &self.table);
-        self.write(update, context);
+        self.host.count(Direction::Incr, KEY, amount(number));
         self.send_requests(context);
         context.reply(id, ());
     }
@@ -150,21 +130,19 @@ impl Node for Counter {
                     connection: 0,
                     incarnation: peer,
                 };
-                let Ok((update, reply)) =
-                    self.replica.receive(origin, message.clone(), &self.table);
-                self.write(update, context);
+                let reply = receive(&mut self.host, origin, &message, context);
                 context.send(from, Packet::Reply(message.into(), reply));
             }
             Packet::Reply(body, reply) => {
                 if self.requests[&from] == Some(body.into()) {
                     self.requests.insert(from, None);
-                    self.replica.replied(peer, &reply);
+                    self.host.replica.replied(peer, &reply);
                 }
             }
             Packet::Reset => {
                 self.requests.insert(from, None);
-                self.replica.stop_sending(peer);
-                assert!(self.replica.start_sending(peer));
+                self.host.replica.stop_sending(peer);
+                assert!(self.host.replica.start_sending(peer));
             }
         }
         self.send_requests(context);
@@ -180,8 +158,7 @@ impl Node for Counter {
     }
 
     fn view(&self) -> u64 {
-        let Ok(sum) = Replica::sum(&self.table, Direction::Incr, &DataKey::new(KEY));
-        sum
+        value(&self.host, KEY)
     }
 }
 
@@ -190,12 +167,12 @@ fn amount(number: u8) -> u64 {
     4_u64.pow(number.into())
 }
 
-fn counters(case: Case, has_resets: bool, defect: Option<Defect>) -> Nodes<Counter> {
+fn counters(case: Case, has_resets: bool, overwrites: bool) -> Nodes<Counter> {
     let sum: u64 = (0..case.write_count()).map(amount).sum();
     let setup = Setup {
         topology: case.topology,
         has_resets,
-        defect,
+        overwrites,
     };
     Nodes::cloned(case.scenario().expect(sum)).config(setup)
 }
@@ -209,7 +186,7 @@ fn counters_reach_the_sum_despite_reconnections() {
         Case::new(Ring, &[1, 0, 1, 0, 0], 1),
     ];
     for case in soak(short, long) {
-        assert_proved(case, counters(case, true, None), RESTRICTIONS);
+        assert_proved(case, counters(case, true, false), RESTRICTIONS);
     }
 }
 
@@ -222,13 +199,13 @@ fn counters_reach_the_sum_over_stable_connections() {
     ];
     for case in soak(short, long) {
         let restrictions = [RESTRICTIONS, &["no reconnections"]].concat();
-        assert_proved(case, counters(case, false, None), &restrictions);
+        assert_proved(case, counters(case, false, false), &restrictions);
     }
 }
 
 #[test]
 fn late_entry_that_overwrites_a_newer_one_is_not_proved() {
     let case = Case::new(Line, &[2, 0], 0);
-    let nodes = || counters(case, false, Some(Defect::StateOverwrites));
+    let nodes = || counters(case, false, true);
     assert_refuted(nodes, "may fail on `receive", "assertions");
 }

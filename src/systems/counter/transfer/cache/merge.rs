@@ -5,8 +5,7 @@
 
 use std::ops::{ControlFlow, DerefMut};
 
-use super::super::actions::is_shared;
-use super::super::defect::Defect;
+use super::super::actions::{add_implied, is_shared};
 use super::super::entries::{Entries, Version};
 use super::super::message::{Message, Reply};
 use super::super::record::Record;
@@ -17,7 +16,7 @@ use crate::keys::{PATH_OFFSET, prefix_of, split_prefix};
 use crate::{Direction, path};
 
 /// The parsed store keys of some entries. They apply only to the cache that has returned them.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub struct Keys {
     /// `None` stands for a key that belongs to no counter.
     keys: Vec<Option<Key>>,
@@ -25,7 +24,7 @@ pub struct Keys {
     has_actions: bool,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct Key {
     direction: Direction,
     /// The path may not be in normal form. That needs a test only if no cached counter has it.
@@ -74,7 +73,7 @@ impl Replica {
         if let Message::Merge { entries, .. } = &mut message {
             let keys = keys.get_or_insert_with(|| cache.lock_cache().parse(entries));
             if keys.has_actions {
-                implied = self.add_implied(entries, table)?;
+                implied = add_implied(entries, table)?;
             }
             let mut cache = cache.lock_cache();
             if !implied.is_empty() {
@@ -203,10 +202,7 @@ impl Cache {
     /// version of this generation that the table lacks. A merge compares only with the table, so it would take that
     /// version for the counts of another process.
     pub fn must_publish_before(&self, entries: &Entries, keys: &Keys) -> bool {
-        if !keys.has_own
-            || self.unpublished_bytes == 0
-            || self.defect == Some(Defect::MergeBeforePublication)
-        {
+        if !keys.has_own || self.unpublished_bytes == 0 {
             return false;
         }
         // In a cycle of peers, published versions return all the time. If they too forced a publication, each one would

@@ -1,0 +1,278 @@
+//! The steps of the counter's world.
+
+use std::fmt::{self, Display};
+
+use concord_systems::counter::Direction;
+use serde::{Deserialize, Serialize};
+
+use super::deployment::{Feature, NAMES, Topology, path};
+use super::posts::ACTIONS;
+
+/// The action kinds of the walks, with their weights. The faults of a disk are enabled only until its node starts.
+pub(super) const KINDS: &[(&str, u32)] = &[
+    ("turn", 50),
+    ("count", 160),
+    ("count_all", 8),
+    ("stream", 70),
+    ("transaction", 15),
+    ("act", 200),
+    ("commit", 250),
+    ("read", 50),
+    ("list", 5),
+    ("publish", 60),
+    ("sync", 25),
+    ("fold", 40),
+    ("resize", 40),
+    ("remove_log", 8),
+    ("backup", 4),
+    ("close", 5),
+    ("crash", 8),
+    ("doom", 8),
+    ("start", 200),
+    ("power_failure", 80),
+    ("damage_log", 70),
+    ("damage_entry", 60),
+    ("damage_ranges", 25),
+    ("lose_data", 12),
+    ("restore", 30),
+    ("copy", 40),
+    ("connect", 150),
+    ("send", 200),
+    ("deliver", 250),
+    ("drain", 70),
+    ("timeout", 60),
+    ("reset", 40),
+    ("break", 12),
+    ("cut", 3),
+    ("heal", 4),
+    ("lag", 6),
+    ("expire", 40),
+    ("settle", 10),
+    ("catch_up", 15),
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Action {
+    Node(usize, NodeStep),
+    Link(Route, LinkStep),
+    /// The open connections run until all are silent.
+    Settle,
+    /// All nodes start, commit, publish and connect, and the connections then settle.
+    CatchUp,
+    /// The protocol runs in its default order until it is quiet.
+    Run,
+    /// Each writer serves the next calls of a fixed workload.
+    Round,
+    /// Replaces the cluster at the start of a script.
+    Deploy(Topology, Feature),
+    /// Rules out [`Action::Run`] in a script, so that invariants and counterexamples see every step.
+    ShowSteps,
+    /// Changes the default order in a script: the last links go first, and publications last.
+    Reverse,
+}
+
+/// What follows the break of a connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Outage {
+    /// It outlasts the timers of both ends.
+    #[default]
+    Long,
+    /// The next connection continues the transfer (CTR-43).
+    Short,
+    /// Likewise, but the link was too slow for its last message, which stays in flight (CTR-45).
+    Oversized,
+}
+
+/// Identifies a connection. A link has two lanes, so that a new connection can overlap a half-open one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct Route {
+    pub(super) from: usize,
+    pub(super) to: usize,
+    pub(super) lane: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum NodeStep {
+    /// Directs the calls and faults to this node, which keeps the list of actions short.
+    Turn,
+    Increment(usize),
+    Decrement(usize),
+    /// Counts and commits.
+    Write(usize, Direction),
+    CountAll,
+    Stream(usize),
+    Transaction(usize),
+    AddAction(usize),
+    RemoveAction(usize),
+    Commit,
+    Read(usize),
+    List,
+    Publish,
+    Sync,
+    Fold,
+    Resize(u64),
+    RemoveLog,
+    Backup,
+    Close,
+    Crash,
+    Doom(u8),
+    Start,
+    /// Bit `i % 16` says whether unsynced change `i` survives.
+    PowerFailure(u16),
+    DamageLog(u16),
+    DamageEntry(usize),
+    DamageRanges,
+    LoseData,
+    Restore,
+    Copy(usize),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum LinkStep {
+    Connect,
+    Send,
+    Deliver,
+    Drain,
+    Break(Outage),
+    SenderTimeout,
+    ReceiverTimeout,
+    ResetSender,
+    ResetReceiver,
+    Cut,
+    Heal,
+    Lag,
+    /// The connection stays open but delivers nothing until it heals, and its receiver finds it slow.
+    Stall,
+    Expire,
+}
+
+impl NodeStep {
+    /// Returns whether this is a fault of the disk, which kills a running process first.
+    pub(super) fn needs_stop(self) -> bool {
+        use NodeStep::*;
+        matches!(
+            self,
+            PowerFailure(_)
+                | DamageLog(_)
+                | DamageEntry(_)
+                | DamageRanges
+                | LoseData
+                | Restore
+                | Copy(_)
+        )
+    }
+}
+
+impl Action {
+    /// Returns the action's kind, and its description without the subject and the argument.
+    pub(super) fn kind_and_text(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Node(_, step) => match step {
+                NodeStep::Turn => ("turn", "gets the next calls and faults"),
+                NodeStep::Increment(_) => ("count", "increments"),
+                NodeStep::Decrement(_) => ("count", "decrements"),
+                NodeStep::Write(_, Direction::Incr) => ("write", "increments and commits"),
+                NodeStep::Write(_, Direction::Decr) => ("write", "decrements and commits"),
+                NodeStep::CountAll => ("count_all", "counts every key"),
+                NodeStep::Stream(_) => ("stream", "increments, commits and publishes"),
+                NodeStep::Transaction(_) => ("transaction", "runs a transaction that increments"),
+                NodeStep::AddAction(_) => ("act", "adds the action"),
+                NodeStep::RemoveAction(_) => ("act", "removes the action"),
+                NodeStep::Commit => ("commit", "commits"),
+                NodeStep::Read(_) => ("read", "reads"),
+                NodeStep::List => ("list", "lists and reads all counters"),
+                NodeStep::Publish => ("publish", "publishes a slice"),
+                NodeStep::Sync => ("sync", "takes a step of a sync"),
+                NodeStep::Fold => ("fold", "ends its fold"),
+                NodeStep::Resize(_) => ("resize", "resizes its database to"),
+                NodeStep::RemoveLog => ("remove_log", "closes its store, but keeps running"),
+                NodeStep::Backup => ("backup", "is backed up"),
+                NodeStep::Close => ("close", "closes"),
+                NodeStep::Crash => ("crash", "crashes"),
+                NodeStep::Doom(_) => ("doom", "will crash after"),
+                NodeStep::Start => ("start", "starts"),
+                NodeStep::PowerFailure(_) => ("power_failure", "loses power, keeping the changes"),
+                NodeStep::DamageLog(_) => ("damage_log", "has a bit flipped near byte"),
+                NodeStep::DamageEntry(_) => ("damage_entry", "has damage in entry"),
+                NodeStep::DamageRanges => ("damage_ranges", "has damage in its lost ranges"),
+                NodeStep::LoseData => ("lose_data", "loses its disk"),
+                NodeStep::Restore => ("restore", "is restored from its backup"),
+                NodeStep::Copy(_) => ("copy", "gets a copy of the store of"),
+            },
+            Self::Link(_, step) => match step {
+                LinkStep::Connect => ("connect", "connects"),
+                LinkStep::Send => ("send", "sends its next message"),
+                LinkStep::Deliver => ("deliver", "delivers"),
+                LinkStep::Drain => ("drain", "runs until it is silent"),
+                LinkStep::Break(Outage::Long) => ("break", "breaks for a long time"),
+                LinkStep::Break(Outage::Short) => ("break", "breaks briefly"),
+                LinkStep::Break(Outage::Oversized) => ("break", "breaks under a large message"),
+                LinkStep::Stall => ("stall", "stalls"),
+                LinkStep::SenderTimeout => ("timeout", "times out at the sender"),
+                LinkStep::ReceiverTimeout => ("timeout", "times out at the receiver"),
+                LinkStep::ResetSender => ("reset", "ends at the sender"),
+                LinkStep::ResetReceiver => ("reset", "ends at the receiver"),
+                LinkStep::Cut => ("cut", "is cut"),
+                LinkStep::Heal => ("heal", "heals"),
+                LinkStep::Lag => ("lag", "is found slow"),
+                LinkStep::Expire => ("expire", "is no longer bypassed"),
+            },
+            Self::CatchUp => ("catch_up", "all nodes start, connect and catch up"),
+            Self::Run => ("run", "the nodes run until they are quiet"),
+            Self::Round => ("round", "the nodes serve their next calls"),
+            Self::Deploy(..) => ("deploy", "the cluster is deployed"),
+            Self::Reverse => ("deploy", "the default order is reversed"),
+            Self::ShowSteps => ("deploy", "every further step is shown"),
+            Self::Settle => ("settle", "all connections run until they are silent"),
+        }
+    }
+}
+
+impl Display for Route {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{}->{}{}",
+            NAMES[self.from],
+            NAMES[self.to],
+            ["", "'"][self.lane]
+        )
+    }
+}
+
+impl Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (_, text) = self.kind_and_text();
+        let (node, step) = match *self {
+            Self::Node(node, step) => (node, step),
+            Self::Link(route, _) => return write!(f, "{route} {text}"),
+            _ => return f.write_str(text),
+        };
+        write!(f, "{} {text}", NAMES[node])?;
+        match step {
+            NodeStep::Increment(key)
+            | NodeStep::Decrement(key)
+            | NodeStep::Write(key, _)
+            | NodeStep::Read(key)
+            | NodeStep::Transaction(key)
+            | NodeStep::Stream(key) => {
+                write!(f, " /{}", path(key))
+            }
+            NodeStep::AddAction(number) | NodeStep::RemoveAction(number) => {
+                let (id, post) = ACTIONS[number];
+                write!(f, " {id} of /{post}")
+            }
+            NodeStep::Resize(len) => write!(f, " {len} bytes"),
+            NodeStep::Doom(operations) => write!(f, " {operations} file operations"),
+            NodeStep::PowerFailure(kept) => write!(f, " {kept:#018b}"),
+            NodeStep::DamageLog(offset) => write!(f, " {offset}"),
+            NodeStep::DamageEntry(index) => write!(f, " {index}"),
+            NodeStep::Copy(source) => write!(f, " {}", NAMES[source]),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,463 @@
+//! The counter's world: whole nodes count, replicate and fail, and a plain map checks each of their steps.
+//!
+//! Each node runs the real `Process` on a simulated store, with budgets of a few entries. Where a real node has a timer
+//! or another thread, such as for a publication or the end of a fold, a walk or a search chooses the moment.
+
+mod action;
+mod deployment;
+mod hosts;
+mod network;
+mod node;
+mod posts;
+mod presets;
+mod properties;
+mod reads;
+mod recovery;
+mod reference;
+mod search;
+mod sessions;
+mod storage;
+mod store;
+mod trials;
+mod view;
+
+use std::hash::{BuildHasher as _, Hash, Hasher};
+
+use concord_systems::counter::transfer::Message;
+use foldhash::quality::FixedState;
+use serde_json::{Map, Value};
+
+use super::host::Table;
+use crate::checker::{Mark, MarkKind};
+use crate::registry::Variant;
+use crate::shared::Shared;
+use crate::view::{Counter, Events, Observable, Reader};
+use crate::world::walks::{self, PathHash, Sample, Walked};
+use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World};
+use action::{Action, LinkStep, NodeStep, Route};
+pub(super) use deployment::NAMES;
+use deployment::{Deployment, Feature, MAX_KEYS};
+use hosts::Host;
+use network::{Lane, Traffic};
+use node::Node;
+use posts::History;
+pub use presets::{observed, presets};
+use properties::{CONVERGENCE, COUNTED_EXACTLY_ONCE, Halt, Outcome, REPAIR_ENDS};
+use reference::Versions;
+use store::Store;
+
+/// Returns the sampled model of counter nodes.
+pub fn model() -> Sample<impl Observable<Reading = Counter>> {
+    walks::model::<Cluster>()
+}
+
+pub(super) fn entries_text(table: &Table) -> String {
+    Versions(Shared::new(table.clone())).to_string()
+}
+
+pub(super) fn message_text(message: &Message) -> String {
+    match message {
+        Message::Merge { entries, depth } => {
+            let depth = depth.map_or_else(String::new, |depth| format!(", depth {depth}"));
+            format!("merge {}{depth}", Versions::of(entries))
+        }
+        _ if sessions::report(message).is_some() => "report the sources".to_owned(),
+        Message::Compare(ranges) if ranges.iter().all(|range| range.len == 0) => {
+            "compare summaries".to_owned()
+        }
+        Message::Compare(ranges) => format!("compare {} ranges", ranges.len()),
+    }
+}
+
+#[derive(Clone)]
+struct Cluster {
+    /// The identity of a walk's state, which costs less than a hash of its nodes. A search has none.
+    path: Option<PathHash>,
+    deployment: Deployment,
+    nodes: Vec<Shared<Node>>,
+    hosts: Vec<Shared<Host>>,
+    /// The two lanes of each link, side by side.
+    lanes: Vec<Lane>,
+    history: Shared<History>,
+    /// The node that gets the calls and the faults of a walk.
+    turn: usize,
+    /// The number of [rounds](Action::Round) so far.
+    rounds: usize,
+    shows_steps: bool,
+    is_reversed: bool,
+    /// Whether the last step was [`Action::Settle`].
+    is_settled: bool,
+    /// Whether a full mesh has caught up, and has had neither a fault nor a pass since.
+    is_steady: bool,
+}
+
+/// Processes cannot be compared, so their hashes are.
+impl PartialEq for Cluster {
+    fn eq(&self, other: &Self) -> bool {
+        let hash = |cluster| FixedState::default().hash_one(cluster);
+        hash(self) == hash(other)
+    }
+}
+
+impl Eq for Cluster {}
+
+impl Hash for Cluster {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        let Self {
+            path,
+            deployment,
+            nodes,
+            hosts,
+            lanes,
+            history,
+            turn: _,
+            rounds,
+            shows_steps,
+            is_reversed,
+            is_settled: _,
+            is_steady,
+        } = self;
+        if let Some(path) = path {
+            return path.hash(hasher);
+        }
+        (deployment, nodes, hosts, lanes, history).hash(hasher);
+        (rounds, shows_steps, is_reversed, is_steady).hash(hasher);
+    }
+}
+
+impl World for Cluster {
+    type Action = Action;
+    type Reading = Counter;
+
+    const INVARIANTS: &'static [Requirement] = properties::INVARIANTS;
+    const GOALS: &'static [(Requirement, Condition<Self>)] = &[
+        (CONVERGENCE, Self::has_converged),
+        (REPAIR_ENDS, Self::is_repaired),
+    ];
+    const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
+    const RESTRICTIONS: &'static [&'static str] = &[
+        "the database is a value with atomic commits",
+        "messages are not encoded, so the pieces of a frame arrive together",
+        "a power failure keeps one of a few sets of the unsynced writes",
+        "damage hits one entry or one of a few bits of the log, and is found at a start",
+        "the completeness depth is the number of nodes",
+    ];
+
+    fn kind(action: &Action) -> &'static str {
+        action.kind_and_text().0
+    }
+
+    fn fair_group(action: &Action) -> Option<u32> {
+        match *action {
+            Action::Node(node, NodeStep::Start | NodeStep::Commit | NodeStep::Publish) => {
+                Some(node as u32)
+            }
+            Action::Link(
+                _,
+                LinkStep::Break(_)
+                | LinkStep::Cut
+                | LinkStep::Heal
+                | LinkStep::Lag
+                | LinkStep::Stall
+                | LinkStep::Expire
+                | LinkStep::ResetSender
+                | LinkStep::ResetReceiver,
+            ) => None,
+            Action::Link(Route { from, to, lane }, _) => Some((from << 8 | to << 4 | lane) as u32),
+            Action::Settle | Action::Run => Some(0),
+            _ => None,
+        }
+    }
+
+    fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
+        if let Some(path) = &mut self.path {
+            path.push(action);
+        }
+        self.is_settled = false;
+        match self.take(action, witnessed).and_then(|()| self.inspect()) {
+            Ok(()) => {}
+            Err(Halt::Violated(violation)) => return Err(violation),
+            Err(halt @ (Halt::Killed | Halt::Failed)) => {
+                let killed = self
+                    .nodes
+                    .iter()
+                    .position(|node| node.storage.store.file.is_killed);
+                let killed = killed.expect("a process was killed");
+                if matches!(halt, Halt::Failed)
+                    && let Err(Halt::Violated(violation)) = self.nodes[killed]
+                        .try_after_failure()
+                        .map_err(|halt| halt.after("a failed write"))
+                {
+                    return Err(violation);
+                }
+                self.stop(killed);
+                witnessed.record("killed_in_step", true);
+            }
+        }
+        Ok(())
+    }
+
+    fn displayed(&self) -> Value {
+        let Deployment {
+            topology,
+            feature,
+            scale,
+            ..
+        } = self.deployment;
+        let mut parts = Map::new();
+        let mut show =
+            |name: &str, part: &str, text: String| parts.insert([name, part].concat(), text.into());
+        show(
+            "deployment",
+            "",
+            format!("{topology:?}, {feature:?}, scale {scale}"),
+        );
+        for node in &self.nodes {
+            let store = &node.storage.store;
+            let status = match (node.is_running, node.replica.is_repairing()) {
+                (false, _) => "stopped",
+                (true, true) => "repairing",
+                (true, false) => "running",
+            };
+            let folded = store
+                .database
+                .checkpoint
+                .map_or(0, |checkpoint| checkpoint.folded);
+            let name = node.name();
+            show(name, "", status.to_owned());
+            show(name, " staged", node.staged.to_string().replace("@0", ""));
+            show(
+                name,
+                " unpublished",
+                node.committed.beyond(&node.published).to_string(),
+            );
+            show(name, " table", node.published.to_string());
+            show(name, " database", store.database.entries.to_string());
+            show(
+                name,
+                " log",
+                format!(
+                    "{} written, {} synced, {folded} folded",
+                    store.history.written, store.history.synced
+                ),
+            );
+        }
+        for lane in &self.lanes {
+            let Some(connection) = &lane.connection else {
+                continue;
+            };
+            let traffic = match &connection.traffic {
+                Traffic::Idle | Traffic::Lost => "idle".to_owned(),
+                Traffic::Reply(reply) => format!("reply {reply:?}"),
+                Traffic::Merged(..) => "sync before the reply".to_owned(),
+                Traffic::Message(incoming) => incoming
+                    .next_slice()
+                    .map_or_else(|| "reply".to_owned(), message_text),
+            };
+            show(
+                &lane.route.to_string(),
+                "",
+                traffic + if connection.is_broken { ", broken" } else { "" },
+            );
+        }
+        parts.into()
+    }
+
+    fn mark(action: &Action) -> Option<Mark> {
+        let at = |kind, node: usize| Mark::new(kind, NAMES[node]);
+        Some(match *action {
+            Action::Node(_, NodeStep::Turn) => return None,
+            Action::Node(node, NodeStep::Commit | NodeStep::Write(..)) => at(MarkKind::Write, node),
+            Action::Node(node, NodeStep::Crash) => at(MarkKind::Crash, node),
+            Action::Node(node, NodeStep::Close) => at(MarkKind::Stop, node),
+            Action::Node(node, NodeStep::Start) => at(MarkKind::Start, node),
+            Action::Node(node, _) => at(MarkKind::Local, node),
+            Action::Link(route, LinkStep::Deliver | LinkStep::Drain) => {
+                at(MarkKind::Message, route.to).from(NAMES[route.from])
+            }
+            Action::Link(route, _) => at(MarkKind::Local, route.from),
+            _ => return None,
+        })
+    }
+
+    fn read(&self, nodes: &mut Reader<'_, Counter>) {
+        view::read(self, nodes);
+    }
+
+    fn events(&self, action: &Action, events: &mut Events) {
+        view::events(self, *action, events);
+    }
+}
+
+impl Walked for Cluster {
+    const NAME: &'static str = "counter/walks";
+    const WALKS: u64 = 600;
+    const DEPTH: usize = 400;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "replicas",
+            default: 5,
+            range: 2..=5,
+        },
+        Size {
+            name: "keys",
+            default: 6,
+            range: 1..=MAX_KEYS as u64,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
+    const VARIANTS: &'static [Variant] = &[Variant::mutant(
+        "evicted_total_forgotten",
+        &[COUNTED_EXACTLY_ONCE.name],
+        "A lookup in the database misses the node's own entries, so it counts from zero after an eviction.",
+    )];
+
+    fn initial(setup: &Setup) -> Vec<Self> {
+        let walked = |deployment| Self {
+            path: Some(PathHash::new(deployment)),
+            ..Self::new(deployment)
+        };
+        Deployment::all(setup).into_iter().map(walked).collect()
+    }
+
+    fn actions(&self, actions: &mut Vec<Action>) {
+        actions.push(Action::CatchUp);
+        // Relays omit nothing until they have caught up, and many keys would take too long to count one by one.
+        if self.hosts[0].starts == 0
+            && matches!(
+                self.deployment.feature,
+                Feature::Flapping | Feature::ManyKeys
+            )
+        {
+            return;
+        }
+        for node in &self.nodes {
+            self.node_actions(node, actions);
+        }
+        self.link_actions(actions);
+        if !self.is_settled {
+            actions.push(Action::Settle);
+        }
+    }
+
+    fn is_current(&self) -> bool {
+        true
+    }
+}
+
+impl Cluster {
+    fn new(deployment: Deployment) -> Self {
+        let mut nodes = Vec::new();
+        let mut lanes = Vec::new();
+        for from in 0..deployment.nodes {
+            let store = match (deployment.feature, from) {
+                (Feature::Upgrade, 0 | 1) => Store::of_earlier_release(from),
+                _ => Store::new(),
+            };
+            // This process never runs. The first start replaces it.
+            let Ok(node) = Node::open(from, deployment, 0, None, store) else {
+                unreachable!("a new store has no fault")
+            };
+            nodes.push(Shared::new(node));
+            for to in 0..deployment.nodes {
+                if deployment.requires(from, to) || deployment.requires(to, from) {
+                    lanes.extend([0, 1].map(|lane| Lane::new(Route { from, to, lane })));
+                }
+            }
+        }
+        Self {
+            path: None,
+            deployment,
+            hosts: vec![Shared::default(); nodes.len()],
+            nodes,
+            lanes,
+            history: Shared::default(),
+            turn: 0,
+            rounds: 0,
+            shows_steps: false,
+            is_reversed: false,
+            is_settled: false,
+            is_steady: false,
+        }
+    }
+
+    fn take(&mut self, action: Action, witnessed: &mut Witnessed) -> Outcome {
+        match action {
+            Action::Node(node, step) => self.step_node(node, step, witnessed)?,
+            Action::Link(route, step) => self.step_link(self.lane(route), step, witnessed)?,
+            Action::Settle => self.settle(witnessed)?,
+            Action::CatchUp => self.catch_up(witnessed)?,
+            Action::Run => self.run(witnessed)?,
+            Action::Round => self.serve_round(witnessed)?,
+            Action::Deploy(topology, feature) => {
+                *self = Self::new(Deployment {
+                    topology,
+                    feature,
+                    ..self.deployment
+                });
+            }
+            Action::Reverse => self.is_reversed = true,
+            Action::ShowSteps => self.shows_steps = true,
+        }
+        Ok(())
+    }
+
+    fn lane(&self, route: Route) -> usize {
+        let lane = self.lanes.iter().position(|lane| lane.route == route);
+        lane.expect("the route exists")
+    }
+
+    fn settle(&mut self, witnessed: &mut Witnessed) -> Outcome {
+        self.drain(0..self.lanes.len(), witnessed)?;
+        self.is_steady =
+            self.is_full_mesh() && self.nodes.iter().all(|node| node.bypassed.is_empty());
+        self.is_settled = true;
+        Ok(())
+    }
+
+    fn has_converged(&self) -> Result<(), String> {
+        let has_all = |node: usize, ours: &Versions, theirs: &Versions| {
+            let missing = theirs.beyond(ours);
+            if missing.is_empty() {
+                Ok(())
+            } else {
+                Err(format!("{} never gets {missing}", NAMES[node]))
+            }
+        };
+        for link in self
+            .lanes
+            .chunks(2)
+            .filter(|link| link.iter().all(|lane| !lane.is_cut))
+        {
+            let Route { from, to, .. } = link[0].route;
+            has_all(to, &self.nodes[to].committed, &self.nodes[from].committed)?;
+        }
+        // A search has already inspected each quiet state.
+        if self.path.is_none() {
+            return Ok(());
+        }
+        for node in self.nodes.iter().filter(|node| node.is_running) {
+            if let Err(Halt::Violated(violation)) = node.clone().read_all() {
+                return Err(violation.text);
+            }
+        }
+        Ok(())
+    }
+
+    fn is_repaired(&self) -> Result<(), String> {
+        if self.lanes.iter().any(|lane| lane.is_cut) {
+            return Ok(());
+        }
+        for node in self.nodes.iter().filter(|node| node.is_running) {
+            if !node.replica.is_complete()
+                || (node.replica.is_repairing() && node.required().next().is_some())
+            {
+                return Err(format!(
+                    "{} stays incomplete or keeps repairing",
+                    node.name()
+                ));
+            }
+        }
+        Ok(())
+    }
+}

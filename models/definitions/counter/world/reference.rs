@@ -1,0 +1,134 @@
+//! The sequential reference for entries: a plain map, which shares no logic with the core.
+
+use std::fmt::{self, Display};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use concord_systems::counter::Direction;
+use concord_systems::counter::transfer::{Entries, Version};
+use concord_systems::map::SortedMap;
+
+use super::posts::SHARED;
+use crate::shared::Shared;
+
+pub(super) const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
+
+#[derive(Clone, Hash, Default, PartialEq)]
+pub(super) struct Versions(pub(super) Shared<SortedMap<Arc<str>, Version>>);
+
+impl Versions {
+    pub(super) fn of(entries: &Entries) -> Self {
+        let mut versions = Self::default();
+        for (key, version) in entries.iter() {
+            versions.0.insert(key.into(), version);
+        }
+        versions
+    }
+
+    pub(super) fn get(&self, key: &str) -> Version {
+        self.0.get(key).copied().unwrap_or_default()
+    }
+
+    pub(super) fn iter_from(&self, first: &str) -> impl Iterator<Item = (&str, Version)> + use<'_> {
+        let entries = self.0.iter_within(Bound::Included(first), Bound::Unbounded);
+        entries.map(|(key, version)| (&**key, *version))
+    }
+
+    pub(super) fn lacks(&self, key: &str, version: Version) -> bool {
+        let own = self.get(key);
+        (own.priority, own.total) < (version.priority, version.total)
+    }
+
+    pub(super) fn join(&mut self, other: &Self) {
+        for (key, version) in other.0.iter() {
+            if self.lacks(key, *version) {
+                self.0.insert(Arc::clone(key), *version);
+            }
+        }
+    }
+
+    /// Returns the entries that `other` lacks.
+    pub(super) fn beyond(&self, other: &Self) -> Self {
+        let mut newer = Self::default();
+        let mut others = other.0.iter().peekable();
+        for entry @ (key, version) in self.0.iter() {
+            // Most entries are equal, and need no search.
+            if others.next_if_eq(&entry).is_some() {
+                continue;
+            }
+            while others.next_if(|(next, _)| *next <= key).is_some() {}
+            if other.lacks(key, *version) {
+                newer.0.insert(Arc::clone(key), *version);
+            }
+        }
+        newer
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the sums of a counter's increments and decrements.
+    pub(super) fn sums(&self, path: &str) -> [u128; 2] {
+        DIRECTIONS.map(|direction| {
+            let prefix = store_key(direction, path, "/");
+            let below = self
+                .iter_from(&prefix)
+                .take_while(|(key, _)| key.starts_with(&prefix));
+            let own = below.filter(|(key, _)| StoreKey::parse(key).path == path);
+            own.map(|(_, version)| u128::from(version.total)).sum()
+        })
+    }
+}
+
+/// Writes `a2+/k=5@3` for the total 5, at priority 3, of the increments of `/k` by generation 2 of node `a`.
+impl Display for Versions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("{")?;
+        for (index, (key, version)) in self.iter_from("").enumerate() {
+            let separator = if index == 0 { "" } else { " " };
+            if let Some(key) = key.strip_suffix(SHARED) {
+                write!(f, "{separator}{key}={version:?}")?;
+                continue;
+            }
+            let StoreKey {
+                path,
+                node,
+                generation,
+            } = StoreKey::parse(key);
+            let generation = generation.trim_start_matches('0');
+            let sign = if key.starts_with("/STATS/decr") {
+                '-'
+            } else {
+                '+'
+            };
+            write!(f, "{separator}{node}{generation}{sign}/{path}={version:?}")?;
+        }
+        f.write_str("}")
+    }
+}
+
+/// Returns the key of a sub-counter. `writer` is `/NODE/GENERATION`.
+pub(super) fn store_key(direction: Direction, path: &str, writer: &str) -> String {
+    let root = ["/STATS/incr", "/STATS/decr"][direction as usize];
+    [root, if path.is_empty() { "" } else { "/" }, path, writer].concat()
+}
+
+pub(super) struct StoreKey<'a> {
+    pub(super) path: &'a str,
+    pub(super) node: &'a str,
+    generation: &'a str,
+}
+
+impl<'a> StoreKey<'a> {
+    pub(super) fn parse(key: &'a str) -> Self {
+        let (rest, generation) = key.rsplit_once('/').unwrap_or_default();
+        let (rest, node) = rest.rsplit_once('/').unwrap_or_default();
+        let path = rest.get("/STATS/incr/".len()..).unwrap_or_default();
+        Self {
+            path,
+            node,
+            generation,
+        }
+    }
+}
