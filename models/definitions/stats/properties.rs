@@ -14,7 +14,6 @@ use crate::predicates::{
     Crashed, all_returned, at_some_node, crashed, crashes_reached, fairness_if, invariant,
     machines, node_images, node_name, unreturned_calls, workload,
 };
-use crate::subset;
 use crate::violation::joined;
 
 use super::display::counter_text;
@@ -55,7 +54,11 @@ pub(super) fn failures(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         "key_isolation",
         "sum_of_nodes",
     ];
-    subset::properties(documented(cluster), NAMES)
+    let mut all = documented(cluster);
+    let named = all.iter().filter(|it| NAMES.contains(&it.claim.name));
+    let witnesses = Vec::from_iter(named.filter_map(|property| property.witness));
+    all.retain(|it| NAMES.contains(&it.claim.name) || witnesses.contains(&it.claim.name));
+    all
 }
 
 fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {

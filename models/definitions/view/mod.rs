@@ -1,6 +1,5 @@
 //! The view of a built-in model, through which users add invariants without seeing its states.
 
-pub(crate) mod cluster;
 mod event;
 pub mod model;
 mod readings;

@@ -45,17 +45,4 @@ impl<M> VariantOf<M> {
     ) -> Self {
         Self::new(Variant::mutant(name, violates, statement), make)
     }
-
-    /// Replaces the properties that the variant must violate.
-    #[must_use]
-    pub fn violating(mut self, violates: &'static [&'static str]) -> Self {
-        self.variant.violates = violates;
-        self
-    }
-
-    /// Returns the variant's documentation.
-    #[must_use]
-    pub fn variant(&self) -> &Variant {
-        &self.variant
-    }
 }

@@ -51,10 +51,10 @@ pub fn presets() -> Vec<(
 pub fn observed() -> Precompiled<impl Observable<Reading = Counter>> {
     let bounds = &[
         ("writers", 2),
-        ("calls", 3),
+        ("calls", 2),
         ("crashes", 1),
         ("data_losses", 1),
-        ("preemptions", 0),
+        ("preemptions", 1),
     ];
     let preset = Preset::new("counter/search", "", bounds)
         .after(CAUGHT_UP, |script| {
