@@ -22,7 +22,6 @@ SYSTEMS = ["broadcast", "catalog", "causal", "counter", "pullsync"]
 # The files and folders of a system that are not part of its current core.
 EXCLUDED = {
     *("reference", "replay", "migration", "trace", "tests"),
-    *("defect", "faulty", "strategy"),
     # Loom checks the shells and their helpers.
     *("shell", "index"),
 }

@@ -32,7 +32,7 @@ class CoverageTest(unittest.TestCase):
 
     def test_only_current_cores_count(self) -> None:
         self.assertEqual(core_path(FILE), Path("counter/wal/mod.rs"))
-        for name in ["counter/wal/defect.rs", "counter/replay/step.rs", "stats/step.rs"]:
+        for name in ["counter/shell/commit.rs", "counter/replay/step.rs", "stats/step.rs"]:
             self.assertIsNone(core_path(f"src/systems/{name}"))
         self.assertIsNone(core_path("models/definitions/counter/mod.rs"))
 

@@ -57,14 +57,11 @@ pub(crate) const SYSTEMS: &[System] = &[
 /// The files and directories in a system's crate that are not part of its core.
 const BESIDE: &[&str] = &[
     // Shells and their helper `index` are tested by loom, which does not run on mutants.
-    // `strategy` and `faulty` select known defects, for which the models have variants.
     "shell",
     "index",
     "trace",
     "replay",
     "migration",
-    "strategy",
-    "faulty",
     "tests",
     // Nodes run none of the plain types and iterators, which have property tests.
     "pn_counters",
