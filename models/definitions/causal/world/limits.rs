@@ -10,7 +10,6 @@ use concord_systems::causal::{FramedRequest, Settings, SubmitError};
 use super::network::Packet;
 use super::process::{Driver, rejected};
 use super::properties::{NO_POISON, STAMP_UNIQUE};
-use crate::protobuf::{delimited, varint};
 use crate::world::{Violation, require};
 
 const MAX_SEQ: u64 = u32::MAX as u64;
@@ -166,4 +165,21 @@ pub(super) fn check_overflow(settings: &Arc<Settings>) -> Result<(), Violation> 
     }
     Store::from_bytes(settings, &replica.store().to_bytes(settings).into()).map_err(rejected)?;
     Ok(())
+}
+
+fn varint(value: u64) -> Vec<u8> {
+    match value {
+        0..128 => vec![value as u8],
+        _ => [vec![128 + (value % 128) as u8], varint(value / 128)].concat(),
+    }
+}
+
+/// Encodes a length-delimited field.
+fn delimited(number: u64, payload: &[u8]) -> Vec<u8> {
+    [
+        &varint(8 * number + 2),
+        &varint(payload.len() as u64),
+        payload,
+    ]
+    .concat()
 }
