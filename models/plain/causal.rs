@@ -6,7 +6,7 @@
 //! messages may be delivered in different orders.
 //!
 //! The buffer also tags each entry of a clock with the *incarnation* (process run) that wrote it, so that a restored disk
-//! cannot reuse a number. Here, the first node may restart once between its broadcasts.
+//! cannot reuse a number. Here, the first node may restart once between its broadcasts, with or without its disk.
 //!
 //! The nodes share a network that reorders, duplicates and loses messages: a message can arrive at any time,
 //! any number of times. Each travels alone, whereas real nodes also batch and relay messages. A node may discard a
@@ -42,6 +42,7 @@ pub struct State {
     nodes: Vec<Node>,
     /// Every message that was ever broadcast.
     network: BTreeMap<Id, Message>,
+    has_lost_disk: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Hash)]
@@ -73,6 +74,7 @@ pub enum Action {
     Receive { node: usize, id: Id },
     Discard { node: usize, id: Id },
     Restart { node: usize },
+    LoseDisk { node: usize },
 }
 
 impl Model for Causal {
@@ -83,6 +85,7 @@ impl Model for Causal {
         vec![State {
             nodes: (0..self.nodes).map(|i| Node::new(i, self.nodes)).collect(),
             network: BTreeMap::new(),
+            has_lost_disk: false,
         }]
     }
 
@@ -92,15 +95,18 @@ impl Model for Causal {
             if state.nodes[node].broadcasts < maximum {
                 actions.push(Action::Broadcast { node });
             }
-            for &id in state.network.keys().filter(|(sender, _)| *sender != node) {
-                actions.push(Action::Receive { node, id });
+            for &id in state.network.keys() {
+                // A node gets its own message back only if it has lost it.
+                if id.0 != node || !state.nodes[node].received.contains(&id) {
+                    actions.push(Action::Receive { node, id });
+                }
             }
             for &id in state.nodes[node].waiting() {
                 actions.push(Action::Discard { node, id });
             }
         }
         if state.nodes[0].broadcasts == 1 && !state.nodes[0].has_restarted {
-            actions.push(Action::Restart { node: 0 });
+            actions.extend([Action::Restart { node: 0 }, Action::LoseDisk { node: 0 }]);
         }
     }
 
@@ -137,6 +143,14 @@ impl Model for Causal {
                 state.nodes[node].buffer.restart(2);
                 state.nodes[node].has_restarted = true;
             }
+            Action::LoseDisk { node } => {
+                let mut empty = Node::new(node, self.nodes);
+                empty.buffer.restart(2);
+                empty.broadcasts = state.nodes[node].broadcasts;
+                empty.has_restarted = true;
+                state.nodes[node] = empty;
+                state.has_lost_disk = true;
+            }
         }
         Some(state)
     }
@@ -145,9 +159,11 @@ impl Model for Causal {
         let (Action::Broadcast { node }
         | Action::Receive { node, .. }
         | Action::Discard { node, .. }
-        | Action::Restart { node }) = action;
+        | Action::Restart { node }
+        | Action::LoseDisk { node }) = action;
         let next = self.next_state(state, action.clone())?;
-        let delivered = &next.nodes[node].delivered[state.nodes[node].delivered.len()..];
+        let earlier = state.nodes[node].delivered.len();
+        let delivered = next.nodes[node].delivered.get(earlier..).unwrap_or(&[]);
         let event = match action {
             Action::Broadcast { .. } => format!("broadcasts {}", labels(delivered)),
             Action::Receive { id, .. } => {
@@ -155,6 +171,7 @@ impl Model for Causal {
             }
             Action::Discard { id, .. } => format!("discards {}", label(&id)),
             Action::Restart { .. } => "restarts".into(),
+            Action::LoseDisk { .. } => "loses its disk".into(),
         };
         Some(format!("{}: {event}", name(node)))
     }
@@ -230,7 +247,10 @@ impl State {
                 .any(|it| self.network[it].causes.contains(id));
             let is_wanted =
                 !node.received.contains(id) && (is_cause || peer.delivered.contains(id));
-            gaps.iter().any(|gap| gap.contains(stamped.id())) == is_wanted
+            let is_asked = gaps.iter().any(|gap| gap.contains(stamped.id()));
+            // After the loss, two messages share a number, and a node that has neither may ask for both.
+            let may_ask = self.has_lost_disk && id.0 == 0 && !node.received.contains(id);
+            (is_asked == is_wanted || is_asked && may_ask)
                 && node.buffer.has_delivered(stamped.id()) == node.delivered.contains(id)
         })
     }
@@ -345,7 +365,7 @@ pub fn check(model: Causal) -> usize {
 
 #[test]
 fn buffers_deliver_in_causal_order() {
-    assert_eq!(check(Causal::new(DEFAULT_SIZE, false)), 573);
+    assert_eq!(check(Causal::new(DEFAULT_SIZE, false)), 2_111);
 }
 
 #[test]

@@ -201,10 +201,12 @@ impl Model for Counter {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            // Every operation that has reached a node counts exactly once.
+            // Every operation that has reached a node counts exactly once, there and in its snapshot.
             Property::<Self>::always("exact_value", |_, state| {
                 let mut nodes = state.nodes.iter();
-                nodes.all(|node| node.values == state.expected(node))
+                nodes.all(|node| {
+                    node.values == state.expected(node) && node.values == node.snapshot_values()
+                })
             }),
             // Once two nodes agree, their pulls transfer nothing.
             Property::<Self>::always("quiet_once_converged", |model, state| {
@@ -293,6 +295,13 @@ impl Node {
         let saved = SavedCounters::from(&self.counters);
         let counters = saved.restart(Generation([generation; 16])).ok()?;
         Some(Self { counters, ..self })
+    }
+
+    /// Returns the values that a new node reads after it has merged this node's snapshot.
+    fn snapshot_values(&self) -> [i128; 2] {
+        let mut reader = PnCounters::new("reader", Generation([1; 16]));
+        reader.merge(&self.counters.snapshot());
+        KEYS.map(|key| reader.difference(key))
     }
 
     fn receive(&mut self, delta: &CounterDelta, operations: &BTreeSet<usize>) {
