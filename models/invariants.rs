@@ -36,7 +36,7 @@ pub use crate::definitions::view::{
 
 /// Returns the models of counter nodes, without any property.
 ///
-/// In the search, `a` increments one counter and `b` decrements it, three times in all. `a` can crash once, and lose its
+/// In the search, `a` increments one counter and `b` decrements it, twice in all. `a` can crash once, and lose its
 /// disk once.
 #[inline]
 pub fn counter() -> Invariants<Counter> {

@@ -35,7 +35,7 @@ fn pass_names_the_properties_that_flags_leave() {
         ("--safety-only", "--safety-only skips liveness"),
         ("--property=convergence", "; checked: convergence\n"),
     ] {
-        let ran = concord(&["check", "counter/relay@correct", "-q", flag], b"");
+        let ran = concord(&["check", "counter/network@correct", "-q", flag], b"");
         assert!(ran.output.contains(line), "{ran:?}");
     }
 }

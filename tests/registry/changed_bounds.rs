@@ -7,6 +7,7 @@ use concord::models::SYSTEMS;
 use concord::models::checker::{Counterexample, Limits, Outcome, Verdict};
 use concord::models::registry::{Budget, Subject};
 
+use super::runs::is_preset;
 use super::{check, counterexamples, limits, parallel};
 
 /// The search of a correct model with one bound changed by one.
@@ -27,12 +28,19 @@ fn at_most(states: usize) -> Limits {
 }
 
 /// Raises every numeric bound of every model by one, and in a soak also lowers it.
+///
+/// The presets of a world have the same bounds, so only a soak takes all of them.
 fn sweep() -> &'static [Change] {
     static SWEEP: OnceLock<Vec<Change>> = OnceLock::new();
     SWEEP.get_or_init(|| {
         let mut places = Vec::new();
         for system in SYSTEMS {
-            places.extend((0..(system.models)().len()).map(|index| (system.models, index)));
+            let step = common::soak(6, 1);
+            for (index, model) in (system.models)().iter().enumerate() {
+                if !is_preset(&**model) || index % step == 0 {
+                    places.push((system.models, index));
+                }
+            }
         }
         let changes = parallel::map(places, |(models, index)| {
             changes_of(&|| models().swap_remove(index))

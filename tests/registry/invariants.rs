@@ -150,7 +150,8 @@ fn search_warns_if_an_exclusion_disables_another_fault() {
         &limits(1),
     );
     let names = Vec::from_iter(outcome.run.omissions.iter().map(|it| &it.name));
-    assert_eq!(names, ["no_fault:data_losses"]);
+    // Without uploads and crashes, nothing happens at all.
+    assert_eq!(names, ["no_change", "no_fault:data_losses"]);
 }
 
 /// A user's first true invariant must get its verdict without a change of bounds.

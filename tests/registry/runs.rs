@@ -40,6 +40,12 @@ pub(crate) fn limits(threads: usize) -> Limits {
     }
 }
 
+/// Returns whether a model is a preset of a world. Only these have this property.
+pub(crate) fn is_preset(subject: &dyn Subject) -> bool {
+    let mut properties = subject.properties().iter();
+    properties.any(|property| property.name == "comes_to_rest")
+}
+
 /// Returns the number of states that the stored report gives for a correct model, unless the model is new.
 fn reported_states(model: &str) -> Option<u64> {
     static REPORT: LazyLock<Value> = LazyLock::new(|| {
@@ -172,12 +178,14 @@ pub(crate) fn counterexamples(
 /// Returns the runs that tests repeat with other searches: one for the system by default, one for each model in the
 /// full suite, and all runs in a soak.
 ///
-/// The searches are shared by all models, so a second variant of a model reaches no further code. The chosen run is the
-/// largest with at most `max_states` states or, if there is none, the smallest.
+/// The searches are shared by all models, so a second variant of a model, or a second preset of a world, reaches no
+/// further code. The chosen run is the largest with at most `max_states` states or, if there is none, the smallest.
 pub(crate) fn samples(system: &System, max_states: usize) -> Vec<&'static Checked> {
     let states = |run: &&Checked| run.outcome.run.states;
     let groups = checked(system).chunk_by(|one, other| {
-        common::sized(true, one.subject.name() == other.subject.name(), false)
+        let is_same_model = one.subject.name() == other.subject.name();
+        let is_same_world = is_preset(&*one.subject) && is_preset(&*other.subject);
+        common::sized(true, is_same_model || is_same_world, false)
     });
     let samples = groups.filter_map(|runs| {
         let small = runs.iter().filter(|run| states(run) <= max_states);

@@ -141,6 +141,7 @@ impl World for Cluster {
         "a power failure keeps one of a few sets of the unsynced writes",
         "damage hits one entry or one of a few bits of the log, and is found at a start",
         "the completeness depth is the number of nodes",
+        "states with equal 64-bit hashes count as equal, even in an exact comparison",
     ];
 
     fn kind(action: &Action) -> &'static str {
