@@ -59,32 +59,41 @@ impl<A: Copy + Ord> Eviction<A> {
 
     /// Evicts the candidates that a peer [keeps], and returns the requested chunks that stay.
     ///
-    /// `kept` yields the peers' confirmations as they arrive. It is read only until every candidate is confirmed, so a
-    /// slow peer need not be awaited. `delete` passes [`Input::Evict`](crate::process::Input::Evict) to the node, and
-    /// returns its answer: the chunks that have meanwhile become uploads.
+    /// `kept` yields the peers' confirmations in batches, as they arrive. It is read only until every candidate is
+    /// confirmed, so a slow peer need not be awaited. `delete` passes [`Input::Evict`](crate::process::Input::Evict) to
+    /// the node, and returns its answer: the chunks that have meanwhile become uploads.
     ///
     /// # Errors
     /// If `delete` fails.
     pub fn finish<E>(
         mut self,
-        kept: impl IntoIterator<Item = Candidate<A>>,
-        delete: impl FnOnce(Vec<A>) -> Result<Vec<A>, E>,
+        kept: impl IntoIterator<Item = Vec<Candidate<A>>>,
+        mut delete: impl FnMut(Vec<A>) -> Result<Vec<A>, E>,
     ) -> Result<Vec<A>, E> {
         let mut kept = kept.into_iter();
-        let mut confirmed = BTreeSet::new();
+        let mut evicted = BTreeSet::new();
+        let mut has_asked = false;
+        // Delete each batch before waiting for the next, because its peer may lose the chunks during that wait.
         while !self.candidates.is_empty()
-            && let Some(candidate) = kept.next()
+            && let Some(mut batch) = kept.next()
         {
-            if self.candidates.remove(&candidate) {
-                confirmed.insert(candidate.address);
+            batch.retain(|candidate| self.candidates.remove(candidate));
+            if batch.is_empty() {
+                continue;
             }
+            batch.sort_unstable();
+            let confirmed = Vec::from_iter(batch.iter().map(|candidate| candidate.address));
+            evicted.extend(confirmed.iter().copied());
+            for uploaded in delete(confirmed)? {
+                evicted.remove(&uploaded);
+            }
+            has_asked = true;
         }
-        // The peers that have yet to answer can stop.
-        drop(kept);
-        for uploaded in delete(Vec::from_iter(confirmed.iter().copied()))? {
-            confirmed.remove(&uploaded);
+        if !has_asked {
+            // Even an eviction that deletes nothing lets the node pull again what it lacks.
+            delete(Vec::new())?;
         }
-        self.held.retain(|address| !confirmed.contains(address));
+        self.held.retain(|address| !evicted.contains(address));
         Ok(self.held)
     }
 }
@@ -97,4 +106,44 @@ pub fn keeps<S: Space>(storage: &impl Storage<S>, candidate: &Candidate<S::Addre
     }
     let version = Version::read(storage, &candidate.address);
     matches!(version, Ok(Some(version)) if version.fingerprint() == candidate.fingerprint)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+    use std::convert::Infallible;
+
+    use super::*;
+
+    /// Evicts the chunks 1 to 3, and returns the skipped ones with the order of waits and deletions.
+    fn evict(batches: &[&[u8]]) -> (Vec<u8>, Vec<String>) {
+        let candidate = |address: &u8| Candidate {
+            address: *address,
+            fingerprint: 0,
+        };
+        let held = vec![1, 2, 3];
+        let candidates = held.iter().map(candidate).collect();
+        let log = RefCell::new(Vec::new());
+        let kept = batches.iter().map(|batch| {
+            log.borrow_mut().push("wait".to_owned());
+            batch.iter().map(candidate).collect()
+        });
+        let Ok(skipped) = Eviction { held, candidates }.finish(kept, |addresses| {
+            log.borrow_mut().push(format!("delete {addresses:?}"));
+            Ok::<_, Infallible>(Vec::new())
+        });
+        (skipped, log.take())
+    }
+
+    #[test]
+    fn confirmed_chunks_are_deleted_before_the_wait_for_another_peer() {
+        let (skipped, log) = evict(&[&[1], &[1], &[2, 1]]);
+        assert_eq!(skipped, [3]);
+        assert_eq!(log, ["wait", "delete [1]", "wait", "wait", "delete [2]"]);
+    }
+
+    #[test]
+    fn eviction_without_confirmations_still_reaches_the_node() {
+        assert_eq!(evict(&[]), (vec![1, 2, 3], vec!["delete []".to_owned()]));
+    }
 }

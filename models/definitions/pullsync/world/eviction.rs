@@ -42,7 +42,7 @@ impl Cluster {
             );
         }
         // An error without a violation means that the store has failed.
-        let skipped = eviction.finish(kept, |addresses| {
+        let skipped = eviction.finish([kept], |addresses| {
             self.check_copies(node, &addresses).map_err(Some)?;
             witnessed.record("confirmed_chunk_evicted", !addresses.is_empty());
             let answer = self.ask(node, Input::Evict { addresses }, witnessed);

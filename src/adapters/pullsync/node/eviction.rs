@@ -1,9 +1,9 @@
 //! Asks the peers which chunks they keep as uploads, before an eviction deletes this node's copies (spec 6).
 
-use std::io;
 use std::sync::Arc;
-use std::sync::mpsc::{self, Receiver, Sender};
+use std::sync::mpsc::{self, Sender};
 use std::time::Duration;
+use std::{io, iter};
 
 use concord_systems::pullsync::Address;
 use concord_systems::pullsync::eviction::{self, Eviction};
@@ -23,8 +23,11 @@ const RECORD: usize = HASH_SIZE + size_of::<u64>();
 
 type Candidate = eviction::Candidate<Address>;
 
-/// Asks all connected peers at once, and returns their confirmations. These end once each peer has answered or failed.
-pub(super) fn ask_peers(shared: &Shared, eviction: &Eviction<Address>) -> Receiver<Candidate> {
+/// Asks all connected peers at once, and returns their confirmations in batches. These end once each peer has answered or failed.
+pub(super) fn ask_peers(
+    shared: &Shared,
+    eviction: &Eviction<Address>,
+) -> impl Iterator<Item = Vec<Candidate>> + use<> {
     let candidates = Arc::<[_]>::from_iter(eviction.candidates());
     let patience = shared.limits.bounds.patience;
     let (sender, kept) = mpsc::channel();
@@ -37,7 +40,11 @@ pub(super) fn ask_peers(shared: &Shared, eviction: &Eviction<Address>) -> Receiv
         );
         shared.runtime.spawn(boxed(asking));
     }
-    kept
+    // Each deletion restarts the node's workers, so a batch has all the pages that have arrived.
+    iter::from_fn(move || {
+        let first = kept.recv().ok()?;
+        Some(iter::once(first).chain(kept.try_iter()).flatten().collect())
+    })
 }
 
 /// Sends the candidates that one peer keeps to `kept`. A peer that fails or is late confirms no further ones.
@@ -45,7 +52,7 @@ async fn ask(
     opener: Opener,
     candidates: Arc<[Candidate]>,
     patience: Duration,
-    kept: Sender<Candidate>,
+    kept: Sender<Vec<Candidate>>,
 ) {
     let Ok(Ok(mut stream)) = timeout(patience, opener.open_with_id(PROTOCOL_ID)).await else {
         return;
@@ -54,10 +61,12 @@ async fn ask(
         let Ok(Ok(answers)) = timeout(patience, ask_page(&mut stream, page)).await else {
             return;
         };
-        for (candidate, answer) in page.iter().zip(answers) {
-            if answer == 1 && kept.send(*candidate).is_err() {
-                return;
-            }
+        let confirmed = page.iter().zip(answers).filter(|(_, answer)| *answer == 1);
+        if kept
+            .send(confirmed.map(|(candidate, _)| *candidate).collect())
+            .is_err()
+        {
+            return;
         }
     }
 }
