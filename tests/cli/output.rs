@@ -40,6 +40,22 @@ fn pass_names_the_properties_that_flags_leave() {
     }
 }
 
+/// A preset also checks its invariants under any selection, but they must not stand in for the selected property.
+#[test]
+fn run_that_the_selected_property_cannot_decide_is_refused() {
+    for arguments in [
+        &["counter/relay", "--property=convergence", "--safety-only"][..],
+        &[
+            "counter/backups@resume_unproved",
+            "--property=reads_are_exact",
+        ],
+    ] {
+        let ran = concord(&[&["check"], arguments].concat(), b"");
+        assert_eq!(ran.code, 2, "{ran:?}");
+        assert!(ran.errors.contains("nothing is selected"), "{ran:?}");
+    }
+}
+
 #[test]
 fn single_variant_run_prints_its_counterexample() {
     let ran = toys("check tank/guarded@no_guard");

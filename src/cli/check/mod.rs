@@ -710,7 +710,11 @@ impl Check {
                 !is_narrowed
                     || subject.claims(*variant, budget).iter().any(|claim| {
                         let is_skipped = self.safety_only && claim.kind.is_liveness();
+                        // A model also checks the invariants that its other properties require.
+                        let is_named = self.property.is_empty()
+                            || self.property.iter().any(|name| name == claim.name);
                         !is_skipped
+                            && is_named
                             && fault.is_none_or(|fault| fault.violates.contains(&claim.name))
                     })
             });
