@@ -45,7 +45,7 @@ pub fn counter() -> Invariants<Counter> {
 
 /// Returns the models of causal nodes, without any property.
 ///
-/// In the search, two of three nodes broadcast one message each, and the network can lose one packet.
+/// In the search, two of three nodes broadcast two messages in all, which add or delete one element, and the network can lose one packet.
 #[inline]
 pub fn causal() -> Invariants<Causal> {
     Invariants::new(|added| named(causal::world::observed(), causal::world::model(), added))

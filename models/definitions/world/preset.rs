@@ -46,6 +46,11 @@ pub(crate) trait Searched: World {
     /// Returns the configurations that a search starts from.
     fn start(setup: &Setup) -> Vec<Self>;
 
+    /// Returns the restrictions that these bounds impose, and that their names do not make plain.
+    fn restrictions(_: &Setup) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Appends the protocol's enabled steps in their default order. The system is quiet if there is none.
     ///
     /// If `is_coarse`, only the first one is taken and nothing can interrupt it, so it may be a whole exchange.
@@ -404,6 +409,7 @@ impl<W: Searched> Schedule<W> for Arc<Preset<W>> {
     fn restrictions(&self, setup: &Setup) -> Vec<String> {
         let mut restrictions =
             Vec::from_iter(self.restrictions.iter().map(|text| (*text).to_owned()));
+        restrictions.extend(W::restrictions(setup));
         if self.limits_preemptions() {
             let order = "the protocol runs to its end in a fixed order";
             restrictions.push(match setup.size::<u8>(COMMON[PREEMPTIONS]) {

@@ -59,6 +59,7 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Causal>> {
     let bounds = &[
         ("replicas", 3),
         ("calls", 2),
+        ("operations", 2),
         ("losses", 1),
         ("preemptions", 1),
     ];

@@ -13,6 +13,7 @@ use super::host::Host;
 use super::network::{Kind, Link};
 use super::transition::{AIMED_OPERATIONS, CHECKPOINT_OPERATIONS};
 use super::{Cluster, properties};
+use crate::violation::joined;
 use crate::world::preset::Searched;
 use crate::world::walks::Walked;
 use crate::world::{Setup, Size};
@@ -143,6 +144,19 @@ impl Searched for Cluster {
             setup.size("window_bytes"),
         );
         vec![Self { menu, ..cluster }]
+    }
+
+    fn restrictions(setup: &Setup) -> Vec<String> {
+        let offered = &CALLS[..setup.size("operations")];
+        let names = joined(offered.iter().map(|(operation, _)| operation.name()), ", ");
+        let calls = match offered.len() {
+            1 => "every call adds the same element (operations=2 also deletes it, and 9 has all calls)".to_owned(),
+            count if count < CALLS.len() => format!("the only calls are {names}"),
+            _ => "the calls concern three mailboxes".to_owned(),
+        };
+        let is_atomic = setup.size::<u8>("atomic_exchanges") > 0;
+        let exchanges = is_atomic.then(|| "a request and its answers are one step".to_owned());
+        [calls].into_iter().chain(exchanges).collect()
     }
 
     /// Users' invariants must see every packet, so only the bound `atomic_exchanges` makes a step coarse.

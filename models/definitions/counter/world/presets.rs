@@ -62,7 +62,7 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Counter>> {
             script.take(Action::ShowSteps);
         })
         .only(
-            "the first node increments, the others decrement, and no node is killed within a step",
+            "the first node increments, the other writers decrement, and no node is killed within a step",
             |_, action| match *action {
                 Action::Node(node, NodeStep::Write(_, direction)) => {
                     (node == 0) == (direction == Incr)

@@ -197,6 +197,7 @@ impl World for Cluster {
         "the shell, the multiplexer, TLS and redb are simulated: streams carry whole messages, a transaction is atomic, and damage destroys whole records",
         "a node identifies a peer in one step, and goes on after an error of its store, on which a real node exits",
         "no forged offer omits a chunk",
+        "a node starts again in the step in which it stops, and an eviction is one step",
     ];
 
     fn kind(action: &Action) -> &'static str {
