@@ -1,7 +1,7 @@
 //! Worlds: the code that nodes run, on a simulated disk and network, with oracles that check each step.
 //!
 //! A world is explored in two ways. Its [`walks`] have realistic sizes, and enable every call and every fault at once.
-//! Each [`preset`] has a small workload and budgets of faults, and is searched exhaustively.
+//! Each *preset* has a small workload and budgets of faults, and is searched exhaustively.
 
 mod model;
 pub(crate) mod preset;

@@ -1,4 +1,4 @@
-//! `catalog/sequences` and `catalog/large_tables`: every sequence of calls from the menus of a [scene](scenes), on the
+//! `catalog/sequences` and `catalog/large_tables`: every sequence of calls from the menus of a scene, on the
 //! cluster and the reference of the walks.
 //!
 //! A state is its path, because the caches of the store and the engines are part of what is checked, and equal values
