@@ -270,7 +270,7 @@ impl<W: Searched> Script<'_, W> {
 /// The part of a state that limits a preset's executions.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Progress {
-    /// What is left of each budget.
+    /// The remainder of each budget.
     left: [u8; MAX_BUDGETS],
     /// Whether a disturbance would cost a preemption.
     is_busy: bool,

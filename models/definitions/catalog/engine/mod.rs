@@ -207,7 +207,8 @@ impl Engines {
                 .update_route(start, Some(middle.clone()), group);
             process.engine.update_route(middle, end, group);
         }
-        let (was, is) = (before.routes(), process.engine.routes());
+        let was = before.routes();
+        let is = process.engine.routes();
         let Some(found) = oracle::owner(was, key) else {
             return Some(());
         };

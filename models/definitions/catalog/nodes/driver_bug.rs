@@ -90,7 +90,8 @@ impl DriverBug {
         let Self::Early(phase) = self else {
             let output = feed(next, advance);
             if let Some(Task::Adopting(split, _)) = next.core.node(node)?.tasks.get(&id) {
-                let (key, commit_ts) = (keys::delta(split.version), split.commit_ts);
+                let key = keys::delta(split.version);
+                let commit_ts = split.commit_ts;
                 next.core.store_mut().delete_at(key, commit_ts).ok()?;
             }
             return output;

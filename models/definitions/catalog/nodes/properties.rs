@@ -495,7 +495,8 @@ fn engines_mirror(_: &Nodes, state: &Cluster) -> bool {
 fn engines_follow(_: &Nodes, state: &Cluster) -> bool {
     /// A sync may stop short of the newest version, but the workloads have fewer versions than this.
     const SYNCS: usize = 8;
-    let (version, table) = (state.history.last.version, durable_routes(state));
+    let version = state.history.last.version;
+    let table = durable_routes(state);
     let follows = |(name, engine): (char, &Engine)| {
         let mut copy = engine.clone();
         let has_arrived = (0..SYNCS).any(|_| {

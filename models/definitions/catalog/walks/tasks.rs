@@ -186,7 +186,8 @@ impl Cluster {
         if self.core_ts() < self.highest_ts {
             return Ok(None);
         }
-        let (version, routes) = (self.table.version, self.drafted(random));
+        let version = self.table.version;
+        let routes = self.drafted(random);
         let expected = self.catalog.plan_save(version, routes.clone());
         let records = expected.ok().map(|plan| plan.batch);
         let plan = SavePlan::prepare(self.core.store(), &self.config.settings, version, routes);

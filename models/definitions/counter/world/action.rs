@@ -72,7 +72,7 @@ pub(super) enum Action {
     Reverse,
 }
 
-/// What follows the break of a connection.
+/// The kind of a break, which decides how the next connection begins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Outage {
@@ -81,7 +81,7 @@ pub(super) enum Outage {
     Long,
     /// The next connection continues the transfer (CTR-43).
     Short,
-    /// Likewise, but the link was too slow for its last message, which stays in flight (CTR-45).
+    /// The link was too slow for its last message, which stays in flight for the next connection (CTR-45).
     Oversized,
 }
 

@@ -59,7 +59,7 @@ pub(super) enum Feature {
     ManyKeys,
     /// Users add and remove actions.
     Posts,
-    /// Likewise, on the stores of an earlier release. Two nodes have each recorded the same action.
+    /// Users add and remove actions on the stores of an earlier release. Two nodes have each recorded the same action.
     Upgrade,
 }
 
@@ -87,7 +87,7 @@ pub(super) struct Deployment {
     pub(super) nodes: usize,
     /// The number of nodes that get calls in a search. They are the first ones.
     pub(super) writers: usize,
-    /// Likewise for faults.
+    /// The number of nodes that have faults in a search. They are the first ones.
     pub(super) faulty_nodes: usize,
     pub(super) topology: Topology,
     pub(super) feature: Feature,

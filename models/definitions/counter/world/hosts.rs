@@ -117,7 +117,8 @@ impl Cluster {
         }
         let node = &mut self.nodes[index];
         let host = &mut self.hosts[index];
-        let (published, committed) = (node.published.clone(), node.committed.clone());
+        let published = node.published.clone();
+        let committed = node.committed.clone();
         match step {
             NodeStep::Turn => self.turn = index,
             NodeStep::Increment(key) => node.count(key, Direction::Incr)?,

@@ -150,7 +150,8 @@ impl Key {
 
 impl Request {
     pub(super) fn call(self, cluster: &Cluster) -> Call {
-        let (expected, id) = (cluster.table.version, cluster.next_id);
+        let expected = cluster.table.version;
+        let id = cluster.next_id;
         let table = &cluster.table.routes[..];
         let save = |routes| Call::Save { expected, routes };
         let split = |route_id, key| Call::Split {

@@ -73,7 +73,8 @@ impl Watcher {
 
     /// Compares the table, and the answers for the keys at and near each boundary.
     pub(super) fn check(&self, random: &mut Generator) -> Checked {
-        let (engine, plain) = (self.accessor.engine(), &self.plain);
+        let engine = self.accessor.engine();
+        let plain = &self.plain;
         compare!(
             ENGINE_MATCHES,
             (engine.version(), engine.stats()),
@@ -97,7 +98,8 @@ impl Watcher {
             );
         }
 
-        let (key, end) = (random.pick(&keys), random.pick(&keys));
+        let key = random.pick(&keys);
+        let end = random.pick(&keys);
         let within = plain
             .routes
             .iter()
@@ -118,7 +120,8 @@ impl Watcher {
             plain.history_at(version),
             "the shared engine's table of version {version}"
         );
-        let (group, written) = (random.pick(&[1, 2, 3]), [key]);
+        let group = random.pick(&[1, 2, 3]);
+        let written = [key];
         compare!(
             HISTORY_MATCHES,
             coded(engine.verify_commit(group, Some(version), &written)),
