@@ -37,7 +37,7 @@ use concord::models::checker::{Counterexample, Kind};
 use concord::models::registry::{Budget, Listing, Subject};
 use mimalloc::MiMalloc;
 
-use runs::{Checked, check, limits};
+use runs::{Checked, check, is_preset, limits};
 
 /// The command's allocator: search threads free states that other threads allocated.
 #[global_allocator]
@@ -172,6 +172,8 @@ fn every_property_is_violated_by_a_variant_or_a_patch() {
 
 #[test]
 fn every_property_is_checked_and_documented() {
+    let presets = models().filter(|model| is_preset(&**model));
+    let presets = BTreeSet::from_iter(presets.map(|model| model.name()));
     for system in Listing::of(SYSTEMS).systems {
         let variants_violating = |name: &str| {
             let properties = system.models.iter().flat_map(|model| &model.properties);
@@ -183,7 +185,7 @@ fn every_property_is_checked_and_documented() {
             let distinct: BTreeSet<&str> = names.iter().copied().collect();
             assert_eq!(names.len(), distinct.len(), "{}", model.name);
             // A preset checks all properties of its world, but has witnesses only for those that it covers.
-            let is_preset = names.contains(&"comes_to_rest");
+            let is_preset = presets.contains(model.name);
             assert!(
                 model.properties.iter().any(|p| p.witness.is_some()),
                 "{}",
