@@ -90,6 +90,11 @@ impl AtomicU64 {
     }
 
     pub(crate) fn fetch_add(&self, number: u64, order: Ordering) -> u64 {
+        if MODE.get() == Mode::WithoutAtomicAdds {
+            let before = self.load(Ordering::Acquire);
+            self.store(before.wrapping_add(number), Ordering::Release);
+            return before;
+        }
         let before = self
             .number
             .fetch_add(number, effective(order, Ordering::AcqRel));

@@ -81,6 +81,7 @@ pub(crate) enum Mode {
     Usual,
     Weakened,
     WithoutFences,
+    WithoutAtomicAdds,
     WakingSpuriously,
 }
 
@@ -108,6 +109,11 @@ pub fn weakened(case: impl FnOnce()) {
 /// Runs `case` with a seeded bug: [`fence`] does nothing, while all accesses keep their orderings.
 pub fn without_fences(case: impl FnOnce()) {
     run_in(Mode::WithoutFences, case);
+}
+
+/// Runs `case` with a seeded bug: an atomic number adds with a load and a separate store.
+pub fn without_atomic_adds(case: impl FnOnce()) {
+    run_in(Mode::WithoutAtomicAdds, case);
 }
 
 /// Runs `case` with every other wait on a [`Condvar`] returning at once, as a real one may. This is not the default,

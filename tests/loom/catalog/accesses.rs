@@ -4,7 +4,7 @@ use loom::thread;
 
 use crate::explore::{both_ways, explore, fails, reach};
 use crate::process::own_process;
-use crate::sync::{Arc, Count};
+use crate::sync::{Arc, Count, without_atomic_adds};
 
 use super::{accesses, engine, install, joined, loads, routine};
 
@@ -25,6 +25,16 @@ fn counted(stripes: usize) -> bool {
 #[test]
 fn shared_stripe_loses_no_accesses() {
     reach("catalog: one stripe", 1_100, Some(3), || counted(0));
+}
+
+#[test]
+fn non_atomic_count_loses_an_access_on_the_shared_stripe() {
+    let message = fails(|| {
+        without_atomic_adds(|| {
+            counted(0);
+        });
+    });
+    assert!(message.contains("a count was lost"), "{message}");
 }
 
 #[test]
