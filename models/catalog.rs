@@ -1,6 +1,6 @@
 //! The registry entry of the catalog.
 
-use concord_model_definitions::catalog::{commits, engine, nodes, walks};
+use concord_model_definitions::catalog::{nodes, walks};
 use concord_model_definitions::replay;
 
 use crate::checking;
@@ -17,10 +17,6 @@ pub const SYSTEM: System = System {
 
 const NODES: &str =
     "Checks the current core: nodes interleave the steps of their calls on one store.";
-const ENGINE: &str =
-    "Checks the current core: threads count accesses and install snapshots on one engine.";
-const COMMITS: &str =
-    "Checks the current core: transactions commit while their keys move between groups.";
 const SEQUENCES: &str =
     "Checks the current core: each sequence of calls is compared with a sequential reference.";
 const LARGE_TABLES: &str = "Checks the current core: sequences of calls reach the index, the store's summary, and the \
@@ -30,8 +26,6 @@ fn models() -> Vec<Box<dyn Subject>> {
     let [sequences, large_tables] = walks::sequences::models();
     let groups = [
         checking(NODES, nodes::models()),
-        checking(ENGINE, [engine::model()]),
-        checking(COMMITS, [commits::model()]),
         checking(SEQUENCES, [sequences]),
         checking(LARGE_TABLES, [large_tables]),
     ];
@@ -56,6 +50,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
         "D7",
         "Corrected. The patch `scan_includes_its_end` brings it back.",
     ),
+    kept("D8", "Corrected. The patch `active_halves` brings it back."),
     kept(
         "D9",
         "Corrected. The patch `stale_split_reported` brings it back.",
@@ -75,7 +70,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H2",
-        "Allowed behavior, shown by `halves_vanished` in catalog/engine.",
+        "Allowed behavior, shown by the test `hotspot_splits_vanish_with_the_next_snapshot`.",
     ),
     kept(
         "H3",
@@ -83,7 +78,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H4",
-        "Allowed behavior, shown by `accesses_lost` in catalog/engine.",
+        "Allowed behavior, shown by the test `accesses_during_a_split_are_not_counted`.",
     ),
     kept(
         "H5",
@@ -91,7 +86,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H6",
-        "Allowed behavior, shown by `routes_without_version` in catalog/foreign_writes.",
+        "Allowed behavior, shown by the test `routes_without_a_version_are_invisible`.",
     ),
     kept(
         "H7",
@@ -107,15 +102,15 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H10",
-        "Allowed behavior, shown by `counter_lags` in catalog/foreign_writes.",
+        "Allowed behavior, shown by the test `the_next_id_may_lag`.",
     ),
     kept(
         "H11",
-        "Allowed behavior, shown by `bad_record_disables` in catalog/foreign_writes.",
+        "Allowed behavior, shown by the test `one_bad_record_disables_the_catalog`.",
     ),
     kept(
         "H12",
-        "Allowed behavior, shown by `compacted_past_the_newest` in catalog/foreign_writes.",
+        "Allowed behavior, shown by the test `compaction_past_the_newest_commit_stops_the_catalog`.",
     ),
     kept(
         "H13",
@@ -139,7 +134,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H18",
-        "Allowed behavior, shown by `older_reader_fails` in catalog/foreign_deltas.",
+        "Allowed behavior, shown by the test `level_1_reader_fails_after_a_level_2_write`.",
     ),
     kept(
         "H19",

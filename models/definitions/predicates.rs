@@ -14,14 +14,6 @@ macro_rules! invariant {
 }
 pub(crate) use invariant;
 
-/// Declares the `sometimes` property that a flag in the state is set. The property has the name of the flag.
-macro_rules! flagged {
-    ($flags:ident.$name:ident) => {
-        Claim::sometimes(stringify!($name), |_, state| state.$flags.$name)
-    };
-}
-pub(crate) use flagged;
-
 /// Returns `fairness`, or no fairness for the variant `unfair`.
 pub(crate) fn fairness_if(is_fair: bool, fairness: Fairness) -> Fairness {
     if is_fair {

@@ -159,7 +159,7 @@ fn assert_itf_conforms(variant: &str, command: impl Fn(&str) -> Ran) {
 fn exported_itf_of_each_system_conforms() {
     for variant in [
         "broadcast/steps@losses_unreported",
-        "catalog/engine@active_halves",
+        "catalog/deltas@split_without_delta",
         "causal/writers@fifo_delivery",
         "counter/replicated@foreign_write",
         "pullsync/uploaders@partial_sealed",

@@ -7,8 +7,6 @@ use crate::runs::{Checked, check, correct, limits};
 
 /// The bounds that keep stateright's searches of large models short. The soak uses the default bounds instead.
 const SMALLER_BOUNDS: &[(&str, &str, u64)] = &[
-    ("catalog/commits", "restarts", 0),
-    ("catalog/engine", "accesses", 4),
     ("catalog/saves", "crashes", 0),
     ("causal/framed", "calls", 1),
     ("counter/log", "crashes", 1),

@@ -32,10 +32,6 @@ pub(super) fn owner(owner: Option<(u64, RouteState)>) -> String {
     }
 }
 
-pub(super) fn group(group: Option<u64>) -> String {
-    owner(group.map(|group| (group, RouteState::Active)))
-}
-
 /// Formats a route as `#2 [a,c) group 1`, followed by its optional fields.
 pub(super) fn route(route: &Route) -> String {
     let range = range(&route.start, route.end.as_deref());

@@ -1,7 +1,6 @@
-//! Models of the catalog: nodes on one store, one engine, the commit guard, and comparisons with a reference.
+//! Models of the catalog: nodes on one store, and walks and sequences of calls beside a reference.
 
-pub mod commits;
 pub(crate) mod display;
-pub mod engine;
 pub mod nodes;
+mod oracle;
 pub mod walks;

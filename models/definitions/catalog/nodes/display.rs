@@ -9,7 +9,7 @@ use concord_systems::catalog::{Settings, Store as _, Task, codec, keys};
 use serde_json::Value;
 
 use super::driver_bug::PendingWrite;
-use super::history::{get, raw};
+use super::oracle::{Raw, get};
 use super::{BOOTSTRAP, CLIENTS, Cluster, Nodes, SYNC};
 use crate::catalog::display::{self, route, table};
 use crate::cluster::letter;
@@ -107,17 +107,8 @@ fn stage(task: &impl Debug) -> String {
 
 /// Returns the newest value of each of the catalog's records.
 fn store(store: &Memory, settings: &Settings) -> Value {
-    let scan = |prefix: &[u8]| {
-        let end = keys::successor(prefix);
-        let range = KeyRange::new(prefix, end.as_deref());
-        store
-            .scan_at(range, usize::MAX, u64::MAX)
-            .unwrap_or_default()
-    };
-    let route = |pair: &Pair| match codec::decode_route(&pair.value, settings) {
-        Ok(decoded) => route(&decoded),
-        Err(_) => format!("#{} undecodable", keys::route_id(&pair.key).unwrap_or(0)),
-    };
+    let end = keys::successor(keys::DELTA_PREFIX);
+    let log = KeyRange::new(keys::DELTA_PREFIX, end.as_deref());
     let delta = |pair: &Pair| match codec::decode_delta(&pair.value, settings) {
         Ok(decoded) => display::delta(&decoded),
         Err(_) => format!(
@@ -125,25 +116,18 @@ fn store(store: &Memory, settings: &Settings) -> Value {
             keys::delta_version(&pair.key).unwrap_or(0)
         ),
     };
-    let deltas = match scan(keys::DELTA_PREFIX) {
+    let deltas = match store.scan_at(log, usize::MAX, u64::MAX).unwrap_or_default() {
         all if all.len() > MAX_DELTAS => counted(all.len(), "delta").into(),
         all => all.iter().map(delta).collect(),
     };
     let floor = get(store, keys::DELTA_FLOOR).and_then(|it| codec::decode_delta_floor(&it).ok());
-    let records = raw(store);
+    let records = Raw::read(store, settings);
     readable::parts([
         ("version", records.version.into()),
         ("next_id", records.next_id.into()),
-        (
-            "routes",
-            scan(keys::ROUTE_PREFIX).iter().map(route).collect(),
-        ),
+        ("routes", records.routes.iter().map(route).collect()),
         ("deltas", deltas),
         ("delta_floor", floor.into()),
         ("last_commit_ts", store.last_commit_ts().ok().into()),
-        (
-            "min_retained_ts",
-            store.min_retained_ts().ok().filter(|ts| *ts > 0).into(),
-        ),
     ])
 }

@@ -31,7 +31,6 @@ pub fn models() -> Vec<Precompiled<impl Checkable>> {
         model("catalog/saves", saves, variants::saves()),
         model("catalog/histories", histories, variants::histories()),
         model("catalog/bootstraps", bootstraps, Vec::new()),
-        model("catalog/foreign_writes", foreign_writes, Vec::new()),
         model("catalog/permissive", permissive, Vec::new()),
     ]
 }
@@ -77,16 +76,7 @@ fn client(node: u8, edits: &[Edit]) -> Client {
 }
 
 const SAVES: &[&str] = &[
-    "version_steps_by_one",
-    "no_lost_save",
-    "commit_ts_increases",
-    "snapshot_is_atomic",
-    "engine_version_monotone",
-    "engine_mirrors_snapshot",
     "watcher_converges",
-    "crash_leaves_readable_catalog",
-    "split_preserves_coverage",
-    "durable_split_succeeds",
     "lost_against_another",
     "write_within_a_save",
     "reading_while_another_commits",
@@ -137,9 +127,9 @@ fn histories(budget: Budget) -> Nodes {
     model
 }
 
+/// These include the properties of strict admission, so that the variant with permissive admission has them too.
 const TABLES: &[&str] = &[
     "ids_never_reused",
-    "counter_above_ids",
     "table_disjoint_ordered",
     "single_owner",
     "watcher_converges",
@@ -164,10 +154,6 @@ fn tables(budget: Budget) -> Nodes {
 }
 
 const PERMISSIVE: &[&str] = &[
-    "version_steps_by_one",
-    "no_lost_save",
-    "commit_ts_increases",
-    "counter_above_ids",
     "lost_against_another",
     "write_within_a_save",
     "routes_left",
@@ -189,9 +175,6 @@ fn permissive(budget: Budget) -> Nodes {
 }
 
 const BOOTSTRAPS: &[&str] = &[
-    "bootstrap_agrees",
-    "crash_leaves_readable_catalog",
-    "version_steps_by_one",
     "slower_bootstrap_adopts",
     "crash_within_a_save",
     "lost_against_another",
@@ -217,17 +200,7 @@ fn bootstraps(budget: Budget) -> Nodes {
 }
 
 const DELTAS: &[&str] = &[
-    "version_steps_by_one",
-    "no_lost_save",
-    "commit_ts_increases",
-    "engine_version_monotone",
-    "engine_mirrors_snapshot",
     "watcher_converges",
-    "crash_leaves_readable_catalog",
-    "split_preserves_coverage",
-    "deltas_compose",
-    "delta_log_contiguous",
-    "history_matches",
     "lost_against_another",
     "write_within_a_save",
     "stale_lookup",
@@ -272,36 +245,8 @@ fn delta_rollbacks(budget: Budget) -> Nodes {
     model
 }
 
-const FOREIGN: &[&str] = &[
-    "engine_version_monotone",
-    "stale_lookup",
-    "routes_without_version",
-    "counter_lags",
-    "bad_record_disables",
-    "compacted_past_the_newest",
-];
-
-/// Returns the model `catalog/foreign_writes`, in which a writer outside the catalog modifies its reserved keys.
-fn foreign_writes(budget: Budget) -> Nodes {
-    let mut model = nodes(1, Level::One, FOREIGN);
-    model.seeded = false;
-    model.clients = vec![client(0, &[Edit::Fence("a"), Edit::Split("b")])];
-    model.writes = vec![
-        Write::Route(5),
-        Write::Counter(2),
-        Write::Garbage,
-        Write::Compact,
-    ];
-    if budget == Budget::Full {
-        model.crashes = 1;
-    }
-    model
-}
-
 const FOREIGN_DELTAS: &[&str] = &[
-    "engine_version_monotone",
     "stale_lookup",
-    "older_reader_fails",
     "engine_follows_store",
     "same_version_other_table",
     "hole_in_the_log",
@@ -323,11 +268,7 @@ fn foreign_deltas(budget: Budget) -> Nodes {
     model
 }
 
-const CLEAN_UP: &[&str] = &[
-    "clean_up_is_bounded",
-    "log_behind_its_window",
-    "reset_to_a_snapshot",
-];
+const CLEAN_UP: &[&str] = &["log_behind_its_window", "reset_to_a_snapshot"];
 
 /// Returns the model `catalog/clean_up`, in which the version jumps past the delta log's retention window.
 fn clean_up(_: Budget) -> Nodes {

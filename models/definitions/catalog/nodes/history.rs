@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use concord_systems::catalog::delta::Change;
 use concord_systems::catalog::machine::StateLayout as _;
-use concord_systems::catalog::store::{KeyRange, Memory};
-use concord_systems::catalog::{Engine, Level, Route, RouteState, Store as _, codec, keys};
+use concord_systems::catalog::{Engine, Level, Route, Store as _, codec, keys};
 use serde::Serialize;
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 
 use crate::catalog::display;
+use crate::catalog::oracle::{is_disjoint, owner_in};
 use crate::cluster::letter;
 use crate::processes::{Part, Parts};
 use crate::violation::{braced, describe};
 
-use super::oracle::{self, Op, Raw, Ret, Sequential};
+use super::oracle::{Op, Raw, Ret, Sequential, get};
 use super::state::State;
 
 /// The keys whose owners the properties compare.
@@ -119,12 +118,6 @@ pub(super) enum Met {
     SplitFailed,
     /// Two syncs of one node in a row failed in the same way (H16).
     SyncFails,
-    /// A bootstrap found routes although the catalog's version is 0 (H6).
-    RoutesWithoutVersion,
-    /// An operation failed on an undecodable record from a writer outside the catalog (H11).
-    BadRecord,
-    /// A read was refused after a compaction past the newest commit (H12).
-    Compacted,
 }
 
 /// The history variables. Sets are bit masks.
@@ -191,7 +184,7 @@ impl History {
     pub(super) fn record(&mut self) {
         let now = Sequential {
             version: self.last.version,
-            routes: self.last.routes.clone().unwrap_or_default(),
+            routes: self.last.routes.clone(),
         };
         *self.tester = Some(Arc::new(Tester {
             calls: LinearizabilityTester::new(now),
@@ -235,7 +228,8 @@ impl History {
         if ts == last.store().latest_commit_ts(keys::VERSION).unwrap_or(None) {
             return;
         }
-        let (before, after) = (Arc::clone(&self.last), raw(store));
+        let before = Arc::clone(&self.last);
+        let after = Raw::read(store, next.settings());
         let ts = ts.unwrap_or(0);
         wrong!(
             self,
@@ -255,8 +249,8 @@ impl History {
             *self.last_ts
         );
         *self.last_ts = ts.max(*self.last_ts);
-        let old = before.routes.as_deref().unwrap_or_default();
-        let new = after.routes.as_deref().unwrap_or_default();
+        let old = &before.routes[..];
+        let new = &after.routes[..];
         let (expected, base) = intent.map_or((0, &[][..]), |it| (it.expected, it.base));
         wrong!(
             self,
@@ -276,7 +270,7 @@ impl History {
         );
         if intent.is_some_and(|intent| intent.splits) {
             for key in PROBES {
-                let [was, is] = [old, new].map(|table| owner_of(table, key));
+                let [was, is] = [old, new].map(|table| owner_in(table, key));
                 wrong!(
                     self,
                     Coverage,
@@ -292,7 +286,7 @@ impl History {
         wrong!(
             self,
             Overlap,
-            !oracle::is_disjoint(new),
+            !is_disjoint(new),
             "version {} is committed with overlapping routes: {}",
             after.version,
             display::table(new)
@@ -428,12 +422,12 @@ impl History {
     pub(super) fn foreign(&mut self, next: &State) {
         let ts = next.store().last_commit_ts().unwrap_or(0);
         *self.last_ts = ts.max(*self.last_ts);
-        *self.last = Arc::new(raw(next.store()));
+        *self.last = Arc::new(Raw::read(next.store(), next.settings()));
     }
 
     /// Forgets the commits that a rollback of the store undid.
     pub(super) fn rolled_back(&mut self, next: &State) {
-        *self.last = Arc::new(raw(next.store()));
+        *self.last = Arc::new(Raw::read(next.store(), next.settings()));
         Arc::make_mut(&mut self.tables).truncate(self.last.version as usize);
         *self.last_ts = next.store().last_commit_ts().unwrap_or(0);
     }
@@ -480,38 +474,16 @@ impl History {
     }
 }
 
-/// Returns the group and state of the first route that contains the key.
-fn owner_of(routes: &[Route], key: &[u8]) -> Option<(u64, RouteState)> {
-    let owner = oracle::owners(routes, key).next()?;
-    Some((owner.group, owner.state))
-}
-
 /// Applies one change of a delta to a list of routes.
 fn replay(table: &mut Vec<Route>, change: &Change) {
     table.retain(|route| route.id != change.route_id);
     table.extend(change.route.clone());
 }
 
-/// Returns the newest records of the catalog.
-pub(super) fn raw(store: &Memory) -> Raw {
-    let range = KeyRange::new(keys::ROUTE_PREFIX, Some(b"!dist|route}"));
-    let pairs = store
-        .scan_at(range, usize::MAX, u64::MAX)
-        .unwrap_or_default();
-    let pairs = pairs.iter().map(|pair| (&*pair.key, &*pair.value));
-    let version = get(store, keys::VERSION);
-    let next_id = get(store, keys::NEXT_ROUTE_ID);
-    Raw::read(version.as_deref(), next_id.as_deref(), pairs)
-}
-
-pub(super) fn get(store: &Memory, key: &[u8]) -> Option<Bytes> {
-    store.get_at(key, u64::MAX).ok()
-}
-
 /// Returns whether each of [`PROBES`] has the same owner in the engine and in `table`.
 pub(super) fn mirrors(engine: &Engine, table: &[Route]) -> bool {
     PROBES.iter().all(|key| {
         let ours = engine.lookup(key).map(|route| (route.group, route.state));
-        ours == owner_of(table, key)
+        ours == owner_in(table, key)
     })
 }

@@ -62,7 +62,7 @@ pub struct Nodes {
     /// Whether calls and results are recorded for the linearizability check.
     linear: bool,
     fair: bool,
-    /// The names of the properties and witnesses for which the workload was chosen.
+    /// The names of the witnesses for which the workload was chosen, and of the properties that do not follow from it.
     claimed: &'static [&'static str],
 }
 
@@ -198,7 +198,7 @@ impl Nodes {
                 let write = *self.writes.get(usize::from(at))?;
                 *next.written += 1;
                 let ts = next.core.store().last_commit_ts().ok()?;
-                let call = write.call(ts, next.history.last.version, &self.settings);
+                let call = write.call(ts, next.history.last.version);
                 let within = |node: &Node| node.tasks.values().any(is_prepared);
                 let mut nodes =
                     (0..self.defaults.len() as u8).filter_map(|node| next.core.node(node));
@@ -465,10 +465,6 @@ fn feed(next: &mut Cluster, input: Input) -> Option<Output> {
 
 /// Records that the catalog could not be read.
 fn unreadable(history: &mut History, error: &Error) {
-    match error {
-        Error::ReadTsCompacted { .. } => history.note_met(Met::Compacted, true),
-        _ => history.note_met(Met::BadRecord, true),
-    }
     wrong!(
         history,
         Unreadable,
@@ -485,10 +481,6 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
             version, routes, ..
         })) => {
             Arc::make_mut(&mut next.booting)[usize::from(node)] = None;
-            history.note_met(
-                Met::RoutesWithoutVersion,
-                version == 0 && !routes.is_empty(),
-            );
             history.note_met(Met::LeftUnwritten, version == 0 && routes.is_empty());
             let is_old = Some(version) < began;
             wrong!(

@@ -2,9 +2,10 @@
 
 use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::catalog::machine::StateLayout as _;
-use concord_systems::catalog::{Admission, Engine, Error, Level, Route, Settings, Task, durable};
+use concord_systems::catalog::{Admission, Engine, Error, Level, Route, Task, durable};
 
 use crate::catalog::display;
+use crate::catalog::oracle::{contains, is_engine_disjoint};
 use crate::checker::{Assumption, Fairness, Stated};
 use crate::cluster::letter;
 use crate::predicates::fairness_if;
@@ -12,7 +13,7 @@ use crate::violation::{always, holds, leads_to, of_steps};
 
 use super::history::{LINEARIZABLE, Met, PROBES, Wrong, mirrors};
 use super::workload::{Edit, Write};
-use super::{Action, Cluster, Nodes, oracle};
+use super::{Action, Cluster, Nodes};
 
 type Claim = crate::checker::Claim<Nodes>;
 
@@ -78,11 +79,6 @@ fn applies(property: &str, model: &Nodes) -> bool {
     let has_log = model.settings.level == Level::Two;
     // Only the models of rollbacks bootstrap again.
     let keeps_commits = !model.rebootstraps;
-    let keeps_routes = keeps_commits
-        && model
-            .writes
-            .iter()
-            .all(|write| matches!(write, Write::User | Write::Version(_)));
     let is_undisturbed = keeps_commits
         && model
             .writes
@@ -92,17 +88,20 @@ fn applies(property: &str, model: &Nodes) -> bool {
     let has_splits = edits.any(|edit| matches!(edit, Edit::Split(_)));
     match property {
         EDIT_COMMITTED => true,
-        "engine_version_monotone" | "version_steps_by_one" | "commit_ts_increases" => keeps_commits,
-        "bootstrap_agrees" | "counter_above_ids" => keeps_routes,
-        "ids_never_reused" => keeps_routes && is_strict,
+        "engine_version_monotone"
+        | "version_steps_by_one"
+        | "commit_ts_increases"
+        | "bootstrap_agrees"
+        | "counter_above_ids" => keeps_commits,
+        "ids_never_reused" => keeps_commits && is_strict,
         "no_lost_save" | "snapshot_is_atomic" | "engine_mirrors_snapshot" => is_undisturbed,
         "table_disjoint_ordered" | "single_owner" | "crash_leaves_readable_catalog" => {
             is_undisturbed && is_strict
         }
         "durable_split_succeeds" => has_splits,
-        "split_preserves_coverage" => has_splits && keeps_routes && is_strict,
+        "split_preserves_coverage" => has_splits && keeps_commits && is_strict,
         "clean_up_is_bounded" => has_log,
-        "deltas_compose" => has_log && keeps_routes,
+        "deltas_compose" => has_log && keeps_commits,
         "delta_log_contiguous" | "history_matches" => has_log && is_undisturbed,
         _ => false,
     }
@@ -275,11 +274,11 @@ fn witnesses() -> Vec<Stated<Nodes>> {
             .stated("A save that reuses a retired route id was refused."),
         met!(overlap_refused, OverlapRefused).stated("A save with overlapping routes was refused."),
         Claim::sometimes("routes_left", |_, state| {
-            let highest = durable_routes(state).iter().map(|route| route.id).max();
+            let highest = state.history.last.routes.iter().map(|route| route.id).max();
             state.history.last.next_id > highest.map(|id| id + 1)
         })
         .stated("The next route id exceeds the table's highest id by more than one."),
-        Claim::sometimes("two_routes", |_, state| durable_routes(state).len() > 1)
+        Claim::sometimes("two_routes", |_, state| state.history.last.routes.len() > 1)
             .stated("The durable table has two routes."),
         Claim::sometimes("stale_lookup", looks_up_stale).stated(
             "A lookup returns an outdated owner that differs from the durable table's, which \
@@ -321,33 +320,17 @@ fn witnesses() -> Vec<Stated<Nodes>> {
         .stated("A save deletes expired entries of the delta log, up to the limit per save."),
         met!(empty_node_waits, LeftUnwritten)
             .stated("A node without routes bootstrapped first, and left the catalog unwritten."),
-        met!(routes_without_version, RoutesWithoutVersion).stated(
-            "H6: a bootstrap found routes at version 0, and neither saved its own routes nor \
-             loaded these.",
-        ),
         met!(engine_went_back, WentBack)
             .stated("An engine followed a rolled-back store to a lower version."),
         Claim::sometimes("same_version_other_table", |_, state| {
             let last = &state.history.last;
             engines(state).any(|engine| {
-                let table = last.routes.as_ref();
                 engine.version() == last.version
                     && last.version > 0
-                    && table.is_some_and(|table| !mirrors(engine, table))
+                    && !mirrors(engine, &last.routes)
             })
         })
         .stated("An engine and the store have different tables with the same version."),
-        Claim::sometimes("counter_lags", |_, state| {
-            let mut routes = durable_routes(state).iter();
-            let next = durable::next_route_id(state.core.store(), state.core.settings());
-            next.is_ok_and(|next| routes.any(|route| route.id >= next))
-        })
-        .stated("H10: the stored next route id does not exceed the ids in the table."),
-        met!(bad_record_disables, BadRecord)
-            .stated("H11: a single undecodable record makes catalog operations fail."),
-        met!(compacted_past_the_newest, Compacted).stated(
-            "H12: after a compaction past the newest commit every read of the catalog is refused.",
-        ),
         met!(fenced_route_split, FencedSplit).stated("H13: a write-fenced route was split."),
         Claim::sometimes("id_changes_hands", |_, state| {
             let mut pairs = state.history.tables.windows(2);
@@ -365,15 +348,6 @@ fn witnesses() -> Vec<Stated<Nodes>> {
         ),
         met!(sync_fails_again, SyncFails)
             .stated("H16: two consecutive syncs of a node failed, and later ones will fail too."),
-        Claim::sometimes("older_reader_fails", |_, state| {
-            let older = Settings {
-                level: Level::One,
-                ..*state.core.settings()
-            };
-            let read = durable::snapshot(state.core.store(), &older);
-            matches!(read, Err(Error::InvalidRouteRecord { .. }))
-        })
-        .stated("H18: a level 1 reader cannot decode the records that a level 2 node wrote."),
         Claim::sometimes("catalog_lost", |_, state| {
             *state.failing != 0 && state.history.last.version == 0
         })
@@ -417,11 +391,6 @@ fn has_converged(model: &Nodes, state: &Cluster) -> bool {
     })
 }
 
-/// Returns the durable table, which counts as empty if a record cannot be decoded.
-fn durable_routes(state: &Cluster) -> &[Route] {
-    state.history.last.routes.as_deref().unwrap_or_default()
-}
-
 fn tasks(state: &Cluster) -> impl Iterator<Item = &Task> {
     let nodes = (0..state.booting.len() as u8).filter_map(|node| state.core.node(node));
     nodes.flat_map(|node| node.tasks.values())
@@ -444,24 +413,22 @@ fn committed(state: &Cluster, version: u64) -> String {
 
 fn is_disjoint(_: &Nodes, state: &Cluster) -> bool {
     let in_engine = |(name, engine): (char, &Engine)| {
-        engine.routes().windows(2).all(|pair| {
-            let ends = pair[0].end.as_ref();
-            holds!(
-                ends.is_some_and(|end| *end <= pair[1].start),
-                "the engine of {name} has the overlapping routes {}",
-                display::engine_table(pair)
-            )
-        })
+        holds!(
+            is_engine_disjoint(engine.routes()),
+            "the engine of {name} has overlapping routes: {}",
+            display::view(engine)
+        )
     };
     !state.history.is_wrong(Wrong::Overlap) && named_engines(state).all(in_engine)
 }
 
 fn has_single_owners(_: &Nodes, state: &Cluster) -> bool {
-    let durable = durable_routes(state);
+    let durable = &state.history.last.routes;
     PROBES.iter().all(|key| {
         let after = [key, &b"\0"[..]].concat();
+        let owns = |route: &&Route| contains(&route.start, route.end.as_deref(), key);
         holds!(
-            oracle::owners(durable, key).count() <= 1,
+            durable.iter().filter(owns).count() <= 1,
             "key {} has several owners in the durable table {}",
             display::key(key),
             display::table(durable)
@@ -496,7 +463,7 @@ fn engines_follow(_: &Nodes, state: &Cluster) -> bool {
     /// A sync may stop short of the newest version, but the workloads have fewer versions than this.
     const SYNCS: usize = 8;
     let version = state.history.last.version;
-    let table = durable_routes(state);
+    let table = &state.history.last.routes;
     let follows = |(name, engine): (char, &Engine)| {
         let mut copy = engine.clone();
         let has_arrived = (0..SYNCS).any(|_| {
@@ -516,10 +483,9 @@ fn engines_follow(_: &Nodes, state: &Cluster) -> bool {
 
 fn looks_up_stale(_: &Nodes, state: &Cluster) -> bool {
     let last = &state.history.last;
-    let table = last.routes.as_ref();
     engines(state).any(|engine| {
         let is_older = engine.version() < last.version && engine.version() > 0;
-        is_older && table.is_some_and(|table| !mirrors(engine, table))
+        is_older && !mirrors(engine, &last.routes)
     })
 }
 

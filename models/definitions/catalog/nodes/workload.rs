@@ -3,8 +3,7 @@
 use bytes::Bytes;
 use concord_systems::catalog::durable::Snapshot;
 use concord_systems::catalog::machine::StoreCall;
-use concord_systems::catalog::{Call, Route, RouteState, Settings, codec, keys};
-use serde::{Deserialize, Serialize};
+use concord_systems::catalog::{Call, Route, RouteState, codec, keys};
 
 /// A client of one node. It makes its edits in order, and reads a snapshot before each.
 #[derive(Clone, Debug)]
@@ -70,62 +69,38 @@ impl Edit {
     }
 }
 
-pub(super) fn route(id: u64, start: &'static str, end: Option<&'static str>, group: u64) -> Route {
+fn route(id: u64, start: &'static str, end: Option<&'static str>, group: u64) -> Route {
     Route::new(id, start.into(), end.map(Into::into), group)
 }
 
 /// A direct write to the store by a foreign writer, that is, one that bypasses the catalog.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Write {
     /// Writes a key outside the catalog's reserved keys, two timestamps after the last commit.
     User,
-    /// Writes a route record with this id without raising the version.
-    Route(u64),
-    /// Writes undecodable bytes under a route key.
-    Garbage,
-    /// Sets the next-id counter.
-    Counter(u64),
     /// Raises the version by this much without writing a delta.
     Version(u64),
-    /// Compacts the store past the newest commit.
-    Compact,
 }
 
 impl Write {
     /// Returns the store call for this write, given the last commit timestamp and the catalog's version.
-    pub(super) fn call(self, last_ts: u64, version: u64, settings: &Settings) -> StoreCall {
+    pub(super) fn call(self, last_ts: u64, version: u64) -> StoreCall {
         let put = |key: Bytes, value: Bytes, after: u64| StoreCall::Put {
             key,
             value,
             commit_ts: last_ts + after,
             expire_at: 0,
         };
-        let put_number =
-            |key, number| put(Bytes::from_static(key), codec::encode_number(number), 1);
         match self {
             Self::User => put("user".into(), "x".into(), 2),
-            Self::Route(id) => {
-                let record = codec::encode_route(&route(id, "x", Some("y"), 1), settings);
-                put(keys::route(id), record.expect("a valid route"), 1)
-            }
-            Self::Garbage => put(keys::route(8), "?".into(), 1),
-            Self::Counter(id) => put_number(keys::NEXT_ROUTE_ID, id),
-            Self::Version(by) => put_number(keys::VERSION, version + by),
-            Self::Compact => StoreCall::Compact {
-                min_ts: last_ts + 5,
-            },
+            Self::Version(by) => put(keys::VERSION.into(), codec::encode_number(version + by), 1),
         }
     }
 
     pub(super) const fn text(self) -> &'static str {
         match self {
             Self::User => "a user writes",
-            Self::Route(_) => "a foreign writer writes a route record",
-            Self::Garbage => "a foreign writer writes garbage under a route key",
-            Self::Counter(_) => "a foreign writer writes the next id",
             Self::Version(_) => "a foreign writer raises the version without a delta",
-            Self::Compact => "the store is compacted past its newest commit",
         }
     }
 }

@@ -41,6 +41,8 @@ pub(super) struct Config {
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Hazards {
     None,
+    /// Late registrations, which change only an engine.
+    Registrations,
     Restores,
     /// Restores, foreign writes to reserved keys, and late registrations.
     All,
@@ -49,6 +51,11 @@ pub(super) enum Hazards {
 impl Config {
     pub(super) fn has_hazards(&self) -> bool {
         self.hazards != Hazards::None
+    }
+
+    /// Returns whether only saves and splits change the catalog, so that each version names one table.
+    pub(super) fn keeps_commits(&self) -> bool {
+        matches!(self.hazards, Hazards::None | Hazards::Registrations)
     }
 }
 
@@ -73,7 +80,7 @@ pub(super) struct Cluster {
     /// The newest readable table, from which arguments are generated.
     pub(super) table: Snapshot,
     pub(super) next_id: u64,
-    /// The table of each version. It is kept only without hazards.
+    /// The table of each version. It is recorded only if [`Config::keeps_commits`].
     pub(super) committed: Vec<Vec<Route>>,
     /// The highest timestamp so far, including those that were rolled back.
     pub(super) highest_ts: u64,
@@ -228,8 +235,14 @@ impl Cluster {
             Event::Step(task) => return self.advance(node, task, random),
             Event::Tick => return self.tick(node),
             Event::Burst => return self.burst(node, random),
-            Event::Query => return self.query(node, random),
-            Event::Offer => return self.offer(node, random),
+            Event::Query => {
+                self.probe_guard(node)?;
+                return self.query(node, random);
+            }
+            Event::Offer => {
+                self.probe_deliveries(node)?;
+                return self.offer(node, random);
+            }
             Event::Register => return self.register(node, random),
             Event::Save => {
                 let routes = self.drafted(random);

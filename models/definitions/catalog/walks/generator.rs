@@ -11,7 +11,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::action::Edit;
 use super::reference::catalog::children;
-use crate::catalog::engine::oracle::contains;
+use crate::catalog::oracle::contains;
 
 const ALPHABET: &[u8] = b"\0\x01acmtx\x80\xff";
 /// The last group does not fit into 32 bits.

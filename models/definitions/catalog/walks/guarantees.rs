@@ -1,15 +1,17 @@
-//! Checks the guarantees of spec 14.4 on the core alone, without the reference.
+//! Checks the guarantees of spec 12 and 14.4 on the core alone, without the reference.
 
 use bytes::Bytes;
 use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::{Engine, Error, RouteState, durable};
+use concord_systems::catalog::{Engine, Error, Level, RouteState, durable};
 
 use super::cluster::Cluster;
 use super::properties::{
-    Checked, ENGINE_FOLLOWS, SEED_HAS_ROUTES, SPLIT_DIVIDES_LOAD, UPDATE_IS_LOCAL,
+    Checked, ENGINE_FOLLOWS, LOAD_ACCOUNTING, NO_DOUBLE_SPLIT, SEED_HAS_ROUTES, SPLIT_DIVIDES_LOAD,
+    SPLIT_PRESERVES_COVERAGE, UPDATE_IS_LOCAL, compare,
 };
+use super::reference::engine::PlainEngine;
 use crate::catalog::display;
-use crate::catalog::engine::oracle::{contains, owner_in};
+use crate::catalog::oracle::{contains, owner_in};
 use crate::cluster::letter;
 use crate::world::require;
 
@@ -91,18 +93,54 @@ impl Cluster {
         Ok(())
     }
 
-    /// Checks an engine after the second phase of an access to `key`, before which it had `route_count` routes.
-    pub(super) fn check_hot_split(&self, node: u8, route_count: usize, key: &[u8]) -> Checked {
+    /// Checks an engine after the first phase of an access to `key`.
+    pub(super) fn check_count(&self, node: u8, before: &Engine, key: &[u8]) -> Checked {
         let engine = self.engines(node).0;
+        let is_counted = self.config.settings.level == Level::One && owner(before, key).is_some();
+        compare!(
+            LOAD_ACCOUNTING,
+            total_load(engine),
+            total_load(before) + u64::from(is_counted),
+            "the total load after an access to {key:?}"
+        );
+        Ok(())
+    }
+
+    /// Checks an engine after the second phase of an access to `key`.
+    pub(super) fn check_hot_split(&mut self, node: u8, before: &Engine, key: &[u8]) -> Checked {
+        // The threshold is a setting, so it cannot be out of step.
+        let (engine, PlainEngine { threshold, .. }) = self.engines(node);
+        let load = before.lookup(key).map_or(0, |route| route.load);
+        let is_hot = load >= *threshold;
+        let has_split = engine.routes().len() != before.routes().len();
+        let change = || {
+            format!(
+                "an access to {key:?} takes {} from {} to {}",
+                letter(node),
+                display::view(before),
+                display::view(engine)
+            )
+        };
+        require!(NO_DOUBLE_SPLIT, is_hot || !has_split, "{}", change());
+
         let starts_at_key = engine.lookup(key).is_some_and(|route| route.start == key);
         require!(
             SPLIT_DIVIDES_LOAD,
-            engine.routes().len() == route_count || starts_at_key,
-            "an access to key {} splits a route of {} elsewhere: {}",
-            display::key(key),
-            letter(node),
-            display::view(engine)
+            !has_split || starts_at_key,
+            "{}",
+            change()
         );
+
+        let keeps_owners = boundaries(before.routes().iter().chain(engine.routes()))
+            .all(|key| owner(engine, key) == owner(before, key));
+        require!(SPLIT_PRESERVES_COVERAGE, keeps_owners, "{}", change());
+
+        // A hot route that cannot be split at this key may keep its load, and wait for another key.
+        let is_kept = !has_split && total_load(engine) == total_load(before);
+        let is_discarded = is_hot && total_load(engine) + load == total_load(before);
+        require!(LOAD_ACCOUNTING, is_kept || is_discarded, "{}", change());
+        self.witnessed.record("hot_route_split", has_split);
+        self.witnessed.record("access_overtaken", !is_hot);
         Ok(())
     }
 
@@ -124,6 +162,10 @@ fn boundaries<'a>(
     routes: impl Iterator<Item = &'a EngineRoute>,
 ) -> impl Iterator<Item = &'a Bytes> {
     routes.flat_map(|route| route.end.iter().chain([&route.start]))
+}
+
+fn total_load(engine: &Engine) -> u64 {
+    engine.routes().iter().map(|route| route.load).sum()
 }
 
 fn owner(engine: &Engine, key: &[u8]) -> Option<(u64, RouteState)> {

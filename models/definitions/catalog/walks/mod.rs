@@ -7,6 +7,7 @@ mod faulty_store;
 mod generator;
 mod guarantees;
 mod plans;
+mod probes;
 mod properties;
 mod queries;
 mod reference;

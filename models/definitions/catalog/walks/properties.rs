@@ -67,6 +67,44 @@ pub(super) const SEED_HAS_ROUTES: Requirement = Requirement {
     ids: "seed_has_routes",
     statement: "A bootstrap never saves an empty table.",
 };
+pub(super) const LOAD_ACCOUNTING: Requirement = Requirement {
+    name: "load_accounting",
+    ids: "load_accounting",
+    statement: "An access adds one to the load of its route, and discards that load only if it finds the route hot.",
+};
+pub(super) const NO_DOUBLE_SPLIT: Requirement = Requirement {
+    name: "no_double_split",
+    ids: "no_double_split",
+    statement: "An access splits its route only if the route is still hot.",
+};
+pub(super) const SPLIT_PRESERVES_COVERAGE: Requirement = Requirement {
+    name: "split_preserves_coverage",
+    ids: "split_preserves_coverage",
+    statement: "The split of a hot route leaves the group and the state of every key unchanged.",
+};
+pub(super) const ENGINE_IS_DISJOINT: Requirement = Requirement {
+    name: "table_disjoint_ordered",
+    ids: "table_disjoint_ordered single_owner",
+    statement: "An engine's routes are sorted and disjoint.",
+};
+pub(super) const VERSION_MONOTONE: Requirement = Requirement {
+    name: "engine_version_monotone",
+    ids: "engine_version_monotone",
+    statement: "A snapshot that is installed long after its validation never lowers an engine's version.",
+};
+pub(super) const DELTAS_ACCEPTED: Requirement = Requirement {
+    name: "deltas_accepted",
+    ids: "deltas_compose",
+    statement: "An engine accepts the delta that follows its version, also after a registration. Assumes no restore and \
+                no foreign write to reserved keys.",
+};
+pub(super) const COMMITS_ARE_GUARDED: Requirement = Requirement {
+    name: "commits_are_guarded",
+    ids: "composed_1 composed_1a",
+    statement: "A commit with a group and an observed version passes exactly if the engine remembers that version, and the \
+                group owns each key in its durable table, in that of the engine's version, and in the engine. Any other \
+                commit passes. Assumes no restore and no foreign write to reserved keys.",
+};
 pub(super) const INVARIANTS: &[Requirement] = &[
     CALLS_MATCH,
     STORE_MATCHES,
@@ -78,6 +116,13 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     UPDATE_IS_LOCAL,
     SPLIT_DIVIDES_LOAD,
     SEED_HAS_ROUTES,
+    LOAD_ACCOUNTING,
+    NO_DOUBLE_SPLIT,
+    SPLIT_PRESERVES_COVERAGE,
+    ENGINE_IS_DISJOINT,
+    VERSION_MONOTONE,
+    DELTAS_ACCEPTED,
+    COMMITS_ARE_GUARDED,
 ];
 
 pub(super) const WATCHER_CONVERGES: Requirement = Requirement {

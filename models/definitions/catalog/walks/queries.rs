@@ -12,13 +12,14 @@ use super::cluster::Cluster;
 use super::environment::USER_KEYS;
 use super::generator::Generator;
 use super::properties::{
-    Checked, ENGINE_MATCHES, ENGINE_MIRRORS, HISTORY_MATCHES, STORE_MATCHES, VALID_COMMITS, compare,
+    Checked, ENGINE_IS_DISJOINT, ENGINE_MATCHES, ENGINE_MIRRORS, HISTORY_MATCHES, STORE_MATCHES,
+    VALID_COMMITS, compare,
 };
+use super::reference::Outcome;
 use super::reference::catalog::{difference, find};
 use super::reference::engine::{HISTORY, PlainEngine};
-use super::reference::{Outcome, is_disjoint};
 use crate::catalog::display;
-use crate::catalog::engine::oracle::{contains, owner, owner_in};
+use crate::catalog::oracle::{contains, is_disjoint, is_engine_disjoint, owner, owner_in};
 use crate::cluster::letter;
 use crate::world::require;
 
@@ -93,7 +94,7 @@ impl Cluster {
     pub(super) fn check_commit(&mut self) -> Checked {
         let first_unused = self.next_id;
         self.check_store()?;
-        if self.config.has_hazards() {
+        if !self.config.keeps_commits() {
             return Ok(());
         }
         let Snapshot {
@@ -291,15 +292,20 @@ impl Cluster {
         Ok(())
     }
 
-    /// Applies the draft to a copy of an engine, which no save has validated for it.
-    pub(super) fn offer(&self, node: u8, random: &mut Generator) -> Checked {
+    /// Returns copies of an engine and of its reference. The latter remembers only its current table.
+    pub(super) fn copies(&self, node: u8) -> (Engine, PlainEngine) {
         let (engine, plain) = self.engines(node);
-        let mut engine = engine.clone();
-        let mut plain = PlainEngine {
+        let plain = PlainEngine {
             routes: plain.routes.clone(),
             history: plain.history.back().into_iter().cloned().collect(),
             ..*plain
         };
+        (engine.clone(), plain)
+    }
+
+    /// Applies the draft to a copy of an engine, which no save has validated for it.
+    pub(super) fn offer(&self, node: u8, random: &mut Generator) -> Checked {
+        let (mut engine, mut plain) = self.copies(node);
         let routes = self.drafted(random);
         let version = random.near(&[plain.version.saturating_add(2)]);
         let compare_snapshots = |result, plain: &mut PlainEngine| -> Checked {
@@ -356,7 +362,14 @@ impl Cluster {
     }
 }
 
-fn compare_engines(node: u8, engine: &Engine, plain: &PlainEngine) -> Checked {
+pub(super) fn compare_engines(node: u8, engine: &Engine, plain: &PlainEngine) -> Checked {
+    require!(
+        ENGINE_IS_DISJOINT,
+        is_engine_disjoint(engine.routes()),
+        "{} has overlapping or unordered routes: {}",
+        letter(node),
+        display::view(engine)
+    );
     require!(
         ENGINE_MATCHES,
         engine.version() == plain.version && engine.routes() == plain.routes,

@@ -65,13 +65,15 @@ impl Cluster {
         }
         let last_ts = self.core_ts();
         let engine = self.engines(node).0;
-        let route_count = engine.routes().len();
         let current = self.task(node, task).expect("the task runs");
         let before_sync = matches!(current, Task::Syncing(_)).then(|| engine.clone());
         let is_bootstrap = matches!(current, Task::Bootstrapping(_));
         let may_install = is_bootstrap || matches!(current, Task::Syncing(_) | Task::Adopting(..));
-        let hot_key = match current {
-            Task::Accessing { key } => Some(key.clone()),
+        let is_first_step = matches!(current, Task::Begun(_));
+        let access = match current {
+            Task::Begun(Call::Access { key }) | Task::Accessing { key } => {
+                Some((key.clone(), engine.clone()))
+            }
             _ => None,
         };
 
@@ -84,14 +86,18 @@ impl Cluster {
             self.record_sync(node, &before);
         }
 
+        // These come before the comparison, so that a counterexample names the broken guarantee.
+        match access {
+            Some((key, before)) if is_first_step => self.check_count(node, &before, &key)?,
+            Some((key, before)) => self.check_hot_split(node, &before, &key)?,
+            None => {}
+        }
+
         let has_ended = actual.is_some();
         let has_split = matches!(actual, Some(Ok(Returned::Split(_))));
         self.check_step(node, actual, &expected, last_ts)?;
         if is_bootstrap && effect.is_none() && self.core_ts() != last_ts {
             self.check_seed(node)?;
-        }
-        if let Some(key) = hot_key {
-            self.check_hot_split(node, route_count, &key)?;
         }
         if has_split && self.catalog.level == 2 {
             // A split rewrites earlier entries of the history.

@@ -11,8 +11,8 @@ use super::records::route_flaw;
 use super::store::{
     Content, DELTAS, FLOOR, NEXT_ID, PlainStore, ROUTES, Record, VERSION, numbered,
 };
-use super::{Code, Outcome, ensure, is_disjoint, validate};
-use crate::catalog::engine::oracle::contains;
+use super::{Code, Outcome, ensure, validate};
+use crate::catalog::oracle::{contains, is_disjoint};
 
 pub(crate) const MISMATCH: Code = "catalog_version_mismatch";
 pub(crate) const CONFLICT: Code = "distribution_catalog_conflict";

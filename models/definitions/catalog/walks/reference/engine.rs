@@ -10,7 +10,7 @@ use concord_systems::catalog::{Route, RouteState};
 
 use super::records::route_flaw;
 use super::{Code, Outcome, ensure, validate};
-use crate::catalog::engine::oracle::{contains, owner};
+use crate::catalog::oracle::{contains, owner};
 
 pub(crate) const STALE: Code = "engine_snapshot_version_stale";
 pub(crate) const HISTORY: usize = 32;

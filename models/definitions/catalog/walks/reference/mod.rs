@@ -29,8 +29,3 @@ fn validate(routes: &[Route], duplicate: Code) -> Outcome {
     }
     Ok(())
 }
-
-/// Returns whether each route ends at or before the start of the next.
-pub(super) fn is_disjoint(routes: &[Route]) -> bool {
-    routes.is_sorted_by(|left, right| left.end.as_ref().is_some_and(|end| *end <= right.start))
-}

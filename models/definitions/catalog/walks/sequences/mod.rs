@@ -11,7 +11,7 @@ mod watcher;
 
 use std::hash::{BuildHasher as _, Hash, Hasher};
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use concord_systems::catalog::{Admission, Level, Settings};
 use foldhash::quality::FixedState;
@@ -20,8 +20,9 @@ use serde_json::Value;
 use super::cluster::{Cluster, Config};
 use super::generator::Generator;
 use super::properties::{
-    self, Checked, ENGINE_FOLLOWS, ENGINE_MIRRORS, HISTORY_MATCHES, SEED_HAS_ROUTES,
-    SPLIT_DIVIDES_LOAD, UPDATE_IS_LOCAL,
+    self, COMMITS_ARE_GUARDED, Checked, DELTAS_ACCEPTED, ENGINE_FOLLOWS, ENGINE_MIRRORS,
+    HISTORY_MATCHES, LOAD_ACCOUNTING, NO_DOUBLE_SPLIT, SEED_HAS_ROUTES, SPLIT_DIVIDES_LOAD,
+    SPLIT_PRESERVES_COVERAGE, UPDATE_IS_LOCAL, VERSION_MONOTONE,
 };
 use super::view;
 use crate::checker::{Checkable, Mark, MarkKind};
@@ -34,7 +35,7 @@ use crate::world::sequences::{self, Sequenced};
 use crate::world::{Condition, Requirement, Violation, Witnessed, World};
 use op::Op;
 use run::Run;
-use scenes::{FIRST_LARGE, SCENES, Scene};
+use scenes::{Audit, FIRST_LARGE, SCENES, Scene};
 
 /// Returns the model of small tables, and that of the code that only large tables or long histories reach.
 pub fn models() -> [Precompiled<impl Checkable>; 2] {
@@ -43,6 +44,7 @@ pub fn models() -> [Precompiled<impl Checkable>; 2] {
             scenes,
             path: Vec::new(),
             base: None,
+            passed: Arc::default(),
         };
         sequences::model(name, start)
     };
@@ -59,6 +61,16 @@ struct Sequence {
     path: Vec<Op>,
     /// The cluster after the first step.
     base: Option<Arc<Cluster>>,
+    /// The steps from this state that have passed every check. The checker repeats its early steps many times, and
+    /// those include the long set-ups.
+    passed: Arc<Mutex<Vec<(Op, Outcome)>>>,
+}
+
+/// The result of a step without a violation.
+#[derive(Clone)]
+struct Outcome {
+    base: Arc<Cluster>,
+    witnessed: Witnessed,
 }
 
 impl PartialEq for Sequence {
@@ -84,18 +96,48 @@ impl Sequence {
         }
     }
 
-    /// Replays the path up to its first violation.
-    fn replay(&self) -> Option<(Run, Checked)> {
-        let (scene, calls) = self.scene()?;
-        let mut run = Run::new(Cluster::clone(self.base.as_ref()?));
-        let checked = run.take_all(scene.warm_up.iter().chain(calls));
-        Some((run, checked))
+    /// Returns the cluster of the scene, which only the first step has to set up.
+    fn base(&self, scene: &Scene) -> Result<Arc<Cluster>, Violation> {
+        match (&self.base, self.path[0]) {
+            (Some(base), _) => Ok(Arc::clone(base)),
+            (None, Op::SetUp { has_log: true, .. }) => set_up(scene, Level::Two).map(Arc::new),
+            (None, _) => set_up(scene, Level::One).map(Arc::new),
+        }
+    }
+
+    /// Replays the path, and audits the result.
+    fn check(&self) -> Result<Outcome, Violation> {
+        let (scene, calls) = self.scene().expect("a path begins with its set-up");
+        let base = self.base(scene)?;
+        let mut run = Run::new(Cluster::clone(&base));
+        run.take_all(scene.warm_up.iter().chain(calls))?;
+        let seed = FixedState::default().hash_one(&self.path);
+        let random = &mut Generator::new(0, seed.to_le_bytes());
+        match scene.audit {
+            Audit::Cluster => run.audit(random)?,
+            Audit::Engine => run.audit_engine(random)?,
+        }
+        let witnessed = run.cluster.witnessed;
+        Ok(Outcome { base, witnessed })
+    }
+
+    fn passed(&self) -> MutexGuard<'_, Vec<(Op, Outcome)>> {
+        self.passed
+            .lock()
+            .expect("the core never runs under the lock")
     }
 
     /// Returns the cluster at the end of the path, even if it differs from its reference.
     fn cluster(&self) -> Option<Cluster> {
-        let (run, _) = Recorded::run(true, || self.replay()).result?;
-        Some(run.cluster)
+        let (scene, calls) = self.scene()?;
+        let replay = || {
+            let base = self.base(scene).ok()?;
+            let mut run = Run::new(Cluster::clone(&base));
+            // A violation leaves the cluster that a counterexample should show.
+            _ = run.take_all(scene.warm_up.iter().chain(calls));
+            Some(run.cluster)
+        };
+        Recorded::run(true, replay).result
     }
 }
 
@@ -134,13 +176,29 @@ impl World for Sequence {
         ),
         ("hot_route_split", "An access split a route."),
         (
+            "access_overtaken",
+            "The second phase of an access found its route no longer hot.",
+        ),
+        (
+            "late_install_refused",
+            "An engine got a snapshot that it had passed since the validation.",
+        ),
+        (
+            "delta_replaced_local_route",
+            "An engine with a route of its own got the next delta.",
+        ),
+        (
+            "refused_after_move",
+            "A key of a commit moved to another group after the observed version.",
+        ),
+        (
             "empty_node_waits",
             "A node without routes bootstrapped first, and left the catalog unwritten.",
         ),
     ];
     const RESTRICTIONS: &'static [&'static str] = &[
         "the store is in memory, and each of its calls is atomic",
-        "two nodes start in one of several scripted scenes, each with its own menus of up to four calls",
+        "two nodes start in one of several scripted scenes, each with its own menus of up to five calls",
         "the queries after each call use generated keys and timestamps",
     ];
 
@@ -157,15 +215,25 @@ impl World for Sequence {
 
     fn step(&mut self, op: Op, witnessed: &mut Witnessed) -> Checked {
         self.path.push(op);
-        if let (Op::SetUp { has_log, .. }, Some((scene, _))) = (op, self.scene()) {
-            let level = if has_log { Level::Two } else { Level::One };
-            self.base = Some(Arc::new(set_up(scene, level)?));
-        }
-        let (mut run, checked) = self.replay().expect("a path begins with its set-up");
-        checked?;
-        let seed = FixedState::default().hash_one(&self.path);
-        run.audit(&mut Generator::new(0, seed.to_le_bytes()))?;
-        *witnessed = run.cluster.witnessed;
+        let known = self
+            .passed()
+            .iter()
+            .find(|(taken, _)| *taken == op)
+            .cloned();
+        let outcome = match known {
+            Some((_, outcome)) => outcome,
+            // A step that passes with its comparisons also passes without them, so all checks can share it.
+            None => match Recorded::run(false, || self.check()).result {
+                Ok(outcome) => {
+                    self.passed().push((op, outcome.clone()));
+                    outcome
+                }
+                Err(_) => self.check()?,
+            },
+        };
+        self.base = Some(outcome.base);
+        self.passed = Arc::default();
+        *witnessed = outcome.witnessed;
         Ok(())
     }
 
@@ -205,6 +273,12 @@ impl Sequenced for Sequence {
             (ENGINE_FOLLOWS, "restored_behind_engine"),
             (UPDATE_IS_LOCAL, "route_registered"),
             (SPLIT_DIVIDES_LOAD, "hot_route_split"),
+            (LOAD_ACCOUNTING, "hot_route_split"),
+            (SPLIT_PRESERVES_COVERAGE, "hot_route_split"),
+            (NO_DOUBLE_SPLIT, "access_overtaken"),
+            (VERSION_MONOTONE, "late_install_refused"),
+            (DELTAS_ACCEPTED, "delta_replaced_local_route"),
+            (COMMITS_ARE_GUARDED, "refused_after_move"),
             (SEED_HAS_ROUTES, "empty_node_waits"),
         ];
         let own = witnesses.iter().find(|(it, _)| it.name == invariant.name);

@@ -11,7 +11,7 @@ use super::super::cluster::Cluster;
 use super::super::generator::Generator;
 use super::super::reference::catalog::children;
 use super::scenes::SCENES;
-use crate::catalog::engine::oracle::contains;
+use crate::catalog::oracle::contains;
 use crate::cluster::letter;
 
 /// The position of the last route of any table.
@@ -40,6 +40,8 @@ pub(super) enum Op {
     Finish,
     /// Registers a range inside a route with a node.
     Register(u8, u8),
+    /// Registers the range from one key up to another one, or without an end.
+    RegisterRange(u8, Key, Option<Key>),
     /// Lets a fault happen after this many reads of the store.
     Fault(Fault, u8),
     /// Writes enough keys that the store keeps a summary of its routes.
@@ -48,6 +50,8 @@ pub(super) enum Op {
     Restore,
     /// Compacts the store up to its last commit.
     Compact,
+    /// Compacts the store beyond its last commit, after which it refuses reads (H12).
+    CompactAhead,
     /// Raises the version by this much without a delta.
     Skip(u16),
     /// Writes the keys outside the catalog that this seed generates.
@@ -101,6 +105,8 @@ pub(super) enum Request {
 pub(super) enum Key {
     Start(u8),
     Inside(u8),
+    /// A key after [`Key::Inside`], at which the right half of a split can be split again.
+    Later(u8),
 }
 
 impl Op {
@@ -110,7 +116,8 @@ impl Op {
             | Op::Run(node, _)
             | Op::Repeat(node, ..)
             | Op::Pause(node, ..)
-            | Op::Register(node, _) => Some(node),
+            | Op::Register(node, _)
+            | Op::RegisterRange(node, ..) => Some(node),
             _ => None,
         }
     }
@@ -144,6 +151,7 @@ impl Key {
         match self {
             Key::Start(at) => route_at(routes, at).start,
             Key::Inside(at) => inside(&route_at(routes, at)),
+            Key::Later(at) => [&Key::Inside(at).of(routes)[..], b"t"].concat().into(),
         }
     }
 }
@@ -250,6 +258,7 @@ impl Display for Key {
         match *self {
             Key::Start(at) => write!(f, "the start of {}", position(at)),
             Key::Inside(at) => write!(f, "a key inside {}", position(at)),
+            Key::Later(at) => write!(f, "a later key inside {}", position(at)),
         }
     }
 }
@@ -303,12 +312,17 @@ impl Display for Op {
             Op::Pause(_, request, steps) => write!(f, "{request}, but pauses after step {steps}"),
             Op::Finish => f.write_str("the paused calls end"),
             Op::Register(_, at) => write!(f, "registers a part of {}", position(at)),
+            Op::RegisterRange(_, start, Some(end)) => {
+                write!(f, "registers the keys from {start} to {end}")
+            }
+            Op::RegisterRange(_, start, None) => write!(f, "registers the keys from {start} on"),
             Op::Fault(Fault::AmbiguousCommit, _) => Action::Fault(Fault::AmbiguousCommit).fmt(f),
             Op::Fault(fault, reads) => write!(f, "{} (after {reads} reads)", Action::Fault(fault)),
             Op::Fill => f.write_str("a client writes many keys outside the catalog"),
             Op::Backup => Action::Checkpoint.fmt(f),
             Op::Restore => Action::RollBack.fmt(f),
             Op::Compact => Action::Compact.fmt(f),
+            Op::CompactAhead => write!(f, "{} beyond its last commit", Action::Compact),
             Op::Skip(by) => write!(f, "{}, by {by}", Action::SkipVersions),
             Op::Write(seed) => write!(f, "{} (seed {seed})", Action::Write),
             Op::Damage(seed) => write!(f, "{} (seed {seed})", Action::Damage),

@@ -67,6 +67,11 @@ impl Run {
                 cluster.update_route(node, start, Some(end), LOCAL_GROUP)?;
                 cluster.witnessed.record("route_registered", true);
             }
+            Op::RegisterRange(node, start, end) => {
+                let start = start.of(&cluster.table.routes);
+                let end = end.map(|end| end.of(&cluster.table.routes));
+                cluster.update_route(node, start, end, LOCAL_GROUP)?;
+            }
             Op::Fault(fault, reads) => {
                 let reads = reads.into();
                 cluster.fault = Some(PendingFault { fault, reads });
@@ -75,6 +80,7 @@ impl Run {
             Op::Backup => cluster.checkpoint()?,
             Op::Restore => cluster.roll_back()?,
             Op::Compact => cluster.compact_to(cluster.core_ts())?,
+            Op::CompactAhead => cluster.compact_to(cluster.core_ts() + 5)?,
             Op::Skip(by) => cluster.put_version(cluster.table.version + u64::from(by))?,
             Op::Write(seed) => cluster.write_user_keys(&mut generator(seed))?,
             Op::Read => {
@@ -107,7 +113,6 @@ impl Run {
         let cluster = &mut self.cluster;
         let call = request.call(cluster);
         let version = cluster.table.version;
-        let route_count = cluster.engines(node).0.routes().len();
         // Single steps are slower, but only they meet faults, and have the checks of bootstraps and accesses.
         let is_plain = !matches!(call, Call::Bootstrap | Call::Access { .. });
         if is_plain && steps == usize::MAX && cluster.fault.is_none() {
@@ -122,7 +127,6 @@ impl Run {
 
         let routes = cluster.engines(node).0.routes().len();
         let (witness, is_reached) = match request {
-            Request::Access(_) => ("hot_route_split", routes > route_count),
             Request::Bootstrap => (
                 "empty_node_waits",
                 steps == usize::MAX && routes == 0 && cluster.table.version == 0,
@@ -140,6 +144,14 @@ impl Run {
             }
         }
         Ok(())
+    }
+
+    /// Ends the paused calls, and probes and queries the first engine.
+    pub(super) fn audit_engine(&mut self, random: &mut Generator) -> Checked {
+        self.finish()?;
+        self.cluster.probe_guard(0)?;
+        self.cluster.probe_deliveries(0)?;
+        self.cluster.query(0, random)
     }
 
     /// Ends the paused calls, queries the store and the engines, and syncs each engine until it rests.

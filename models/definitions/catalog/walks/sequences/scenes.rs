@@ -6,7 +6,7 @@ use concord_systems::catalog::Level;
 
 use super::super::action::{Edit, Fault};
 use super::super::cluster::Hazards;
-use super::op::Key::{Inside, Start};
+use super::op::Key::{Inside, Later, Start};
 use super::op::LAST;
 use super::op::Op::{self, Backup, Compact, Fill, Finish, Pause, Register, Repeat, Restore, Run};
 use super::op::Request::{
@@ -23,6 +23,15 @@ pub(super) struct Scene {
     pub(super) warm_up: &'static [Op],
     /// The choices for each call of a sequence.
     pub(super) menus: &'static [fn() -> Vec<Op>],
+    pub(super) audit: Audit,
+}
+
+/// The checks after each call.
+pub(super) enum Audit {
+    /// Queries of the store and of both engines, which then sync until they rest.
+    Cluster,
+    /// Probes and queries of the first engine. They are faster, which allows longer sequences.
+    Engine,
 }
 
 const A: u8 = 0;
@@ -63,6 +72,16 @@ const SMALL: Scene = Scene {
     set_up: &[THREE_ROUTES],
     warm_up: &[],
     menus: &[edits, edits],
+    audit: Audit::Cluster,
+};
+
+const MOVING_KEYS: Scene = Scene {
+    text: "three routes, for commits while keys move",
+    levels: &[Level::Two],
+    hazards: Hazards::Registrations,
+    menus: &[moves, moves, moves, moves],
+    audit: Audit::Engine,
+    ..SMALL
 };
 
 const SUMMARIZED: Scene = Scene {
@@ -115,9 +134,39 @@ const SMALL_SCENES: &[Scene] = &[
     },
     Scene {
         text: "three routes, for local changes",
-        hazards: Hazards::All,
+        hazards: Hazards::Registrations,
         menus: &[local_changes, local_changes, local_changes],
         ..SMALL
+    },
+    Scene {
+        text: "an engine that is behind, for threads that access a route one access below its threshold",
+        levels: &[Level::One],
+        set_up: &[
+            THREE_ROUTES,
+            &[Run(B, Move(LAST)), Run(A, Access(Start(LAST)))],
+        ],
+        menus: &[threads, threads, threads, threads, threads],
+        ..MOVING_KEYS
+    },
+    Scene {
+        text: "an engine that is behind and has loads, for registrations",
+        levels: &[Level::One, Level::Two],
+        set_up: &[
+            THREE_ROUTES,
+            &[
+                Run(B, Move(0)),
+                Run(A, Access(Start(0))),
+                Run(A, Access(Start(LAST))),
+            ],
+        ],
+        menus: &[ranges, ranges],
+        ..MOVING_KEYS
+    },
+    MOVING_KEYS,
+    Scene {
+        text: "an engine that has only its default route, for commits while keys move",
+        set_up: &[&[start(A, true, 0), start(B, true, 0), Run(B, Bootstrap)]],
+        ..MOVING_KEYS
     },
     Scene {
         text: "a route one access below the threshold 32",
@@ -150,6 +199,24 @@ const SMALL_SCENES: &[Scene] = &[
         hazards: Hazards::All,
         set_up: &[THREE_ROUTES, &[Run(B, Move(0))]],
         menus: &[foreign_writes, after_damage],
+        ..SMALL
+    },
+    Scene {
+        text: "an engine that is behind, for foreign writes during a call",
+        hazards: Hazards::All,
+        set_up: &[THREE_ROUTES, &[Run(B, Move(0))]],
+        menus: &[pauses, damage],
+        ..SMALL
+    },
+    Scene {
+        text: "an unwritten catalog, for foreign writes during a bootstrap",
+        hazards: Hazards::All,
+        set_up: &[UNWRITTEN],
+        menus: &[
+            || Vec::from_iter((1..=4).map(|steps| Pause(A, Bootstrap, steps))),
+            damage,
+            || vec![Run(A, Bootstrap)],
+        ],
         ..SMALL
     },
     Scene {
@@ -194,9 +261,16 @@ const LARGE_SCENES: &[Scene] = &[
     },
     Scene {
         text: "a store with a summary, for local changes",
-        hazards: Hazards::All,
+        hazards: Hazards::Registrations,
         menus: &[local_changes, local_changes, installs],
         ..SUMMARIZED
+    },
+    Scene {
+        text: "a store with a summary, for commits while keys move",
+        set_up: SUMMARIZED.set_up,
+        warm_up: KNOWN_TABLES,
+        menus: &[moves, moves, moves],
+        ..MOVING_KEYS
     },
     Scene {
         text: "a store with a summary, and a version since its backup",
@@ -396,6 +470,39 @@ fn accesses() -> Vec<Op> {
     ]
 }
 
+/// Any call can come between the two phases of an access.
+fn threads() -> Vec<Op> {
+    vec![
+        Pause(A, Access(Start(LAST)), 1),
+        Pause(A, Access(Inside(LAST)), 1),
+        Run(A, Access(Later(LAST))),
+        Finish,
+        Run(A, Sync(0)),
+        Register(A, LAST),
+    ]
+}
+
+/// Ranges that begin and end both at boundaries and inside routes. Some span several routes, and some are empty.
+fn ranges() -> Vec<Op> {
+    let starts = [Start(0), Inside(0), Start(1), Inside(LAST)];
+    let ends = [Some(Start(1)), Some(Inside(1)), Some(Later(LAST)), None];
+    let from = |start| ends.map(|end| Op::RegisterRange(A, start, end));
+    starts.into_iter().flat_map(from).collect()
+}
+
+/// The first engine follows the moves by single deltas, by a snapshot, or after a restart.
+fn moves() -> Vec<Op> {
+    vec![
+        Run(B, Move(0)),
+        Run(B, Move(LAST)),
+        Run(A, Sync(1)),
+        Run(A, Split(LAST)),
+        Run(A, Bootstrap),
+        start(A, true, 0),
+        Register(A, LAST),
+    ]
+}
+
 fn faults() -> Vec<Op> {
     let mut ops = vec![Op::Fault(Fault::AmbiguousCommit, 0)];
     for reads in 0..10 {
@@ -410,6 +517,10 @@ fn foreign_writes() -> Vec<Op> {
         .chain((0..8).map(Op::Write))
         .chain([Op::Expire(0)])
         .collect()
+}
+
+fn damage() -> Vec<Op> {
+    (0..24).map(Op::Damage).chain([Op::CompactAhead]).collect()
 }
 
 fn writes() -> Vec<Op> {

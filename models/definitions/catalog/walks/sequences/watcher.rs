@@ -13,7 +13,7 @@ use super::super::properties::{CALLS_MATCH, Checked, ENGINE_MATCHES, HISTORY_MAT
 use super::super::queries::coded;
 use super::super::reference::engine::PlainEngine;
 use super::super::reference::task::Stage;
-use crate::catalog::engine::oracle::{contains, owner};
+use crate::catalog::oracle::{contains, owner};
 
 pub(super) struct Watcher {
     /// The handle of the thread, which caches the table between calls.
