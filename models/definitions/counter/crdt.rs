@@ -117,9 +117,10 @@ impl Replicated for Node {
     }
 
     fn apply(&mut self, amount: &i64) -> Option<Message> {
-        let direction = match amount.is_positive() {
-            true => Direction::Incr,
-            false => Direction::Decr,
+        let direction = if amount.is_positive() {
+            Direction::Incr
+        } else {
+            Direction::Decr
         };
         let mut before = self.entries();
         host::count(&mut self.process, direction, KEY, amount.unsigned_abs());

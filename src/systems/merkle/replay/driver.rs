@@ -1,4 +1,4 @@
-//! Drivers that perform a store's effects against any backend, one call at a time.
+//! The drivers of the Merkle store perform its effects against any backend, one call at a time.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
