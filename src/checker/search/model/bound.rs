@@ -63,11 +63,14 @@ pub(super) fn set_by_name(
     let bound = bounds.into_iter().find(|(known, _)| *known == name);
     match bound {
         Some((_, Bound(set))) => set(to).map_err(|why| {
-            // The text of `TryFromIntError`, which any setter may return.
-            let why = why.replace(
-                "out of range integral type conversion attempted",
-                "it is too large",
-            );
+            // Any setter may return the text of `TryFromIntError`, which does not say which limit was passed. A bound is
+            // never negative, so only 0 can be too small for an integer type, such as `NonZeroU64`.
+            let reason = if to == 0 {
+                "it must be at least 1"
+            } else {
+                "it is too large"
+            };
+            let why = why.replace("out of range integral type conversion attempted", reason);
             format!("{name}={to}: {why}")
         }),
         None if name == "nodes" && names.contains(&"replicas") => {
@@ -80,5 +83,22 @@ pub(super) fn set_by_name(
             "`{name}` is not a changeable bound; expected one of: {}",
             names.join(", ")
         )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::num::NonZeroU64;
+
+    use super::*;
+
+    fn refusal<N: TryFrom<u64, Error: Display>>(mut slot: N, to: u64) -> String {
+        set_by_name(vec![("size", Bound::number(&mut slot))], "size", to).unwrap_err()
+    }
+
+    #[test]
+    fn a_number_outside_its_type_is_refused_with_the_limit_that_it_passes() {
+        assert_eq!(refusal(NonZeroU64::MIN, 0), "size=0: it must be at least 1");
+        assert_eq!(refusal(0_u8, 256), "size=256: it is too large");
     }
 }
