@@ -64,7 +64,7 @@ pub(super) enum Feature {
 }
 
 /// A seeded bug in the code around a process.
-#[derive(Clone, Copy, Debug, PartialEq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum DriverBug {
     NoRelay,
     ResumeUnproved,
@@ -82,7 +82,7 @@ impl DriverBug {
     }
 }
 
-#[derive(Clone, Copy, Debug, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Deployment {
     pub(super) nodes: usize,
     /// The number of nodes that get calls in a search. They are the first ones.

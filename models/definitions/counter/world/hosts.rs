@@ -15,7 +15,7 @@ use crate::shared::Shared;
 use crate::world::Witnessed;
 
 /// The state of a node that is outside both its process and its store.
-#[derive(Clone, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Host {
     pub(super) backup: Option<Store>,
     /// The unused tickets, each with the entries at its close.

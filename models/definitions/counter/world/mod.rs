@@ -10,6 +10,7 @@ mod network;
 mod node;
 mod posts;
 mod presets;
+mod process;
 mod properties;
 mod reads;
 mod recovery;
@@ -21,10 +22,9 @@ mod store;
 mod trials;
 mod view;
 
-use std::hash::{BuildHasher as _, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 
 use concord_systems::counter::transfer::Message;
-use foldhash::quality::FixedState;
 use serde_json::{Map, Value};
 
 use super::host::Table;
@@ -91,11 +91,9 @@ struct Cluster {
     is_steady: bool,
 }
 
-/// Processes cannot be compared, so their hashes are.
 impl PartialEq for Cluster {
     fn eq(&self, other: &Self) -> bool {
-        let hash = |cluster| FixedState::default().hash_one(cluster);
-        hash(self) == hash(other)
+        self.identity() == other.identity()
     }
 }
 
@@ -103,25 +101,7 @@ impl Eq for Cluster {}
 
 impl Hash for Cluster {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let Self {
-            path,
-            deployment,
-            nodes,
-            hosts,
-            lanes,
-            history,
-            turn: _,
-            rounds,
-            shows_steps,
-            is_reversed,
-            is_settled: _,
-            is_steady,
-        } = self;
-        if let Some(path) = path {
-            return path.hash(hasher);
-        }
-        (deployment, nodes, hosts, lanes, history).hash(hasher);
-        (rounds, shows_steps, is_reversed, is_steady).hash(hasher);
+        self.identity().hash(hasher);
     }
 }
 
@@ -141,7 +121,6 @@ impl World for Cluster {
         "a power failure keeps one of a few sets of the unsynced writes",
         "damage hits one entry or one of a few bits of the log, and is found at a start",
         "the completeness depth is the number of nodes",
-        "states with equal 64-bit hashes count as equal, even in an exact comparison",
     ];
 
     fn kind(action: &Action) -> &'static str {
@@ -347,6 +326,27 @@ impl Walked for Cluster {
 }
 
 impl Cluster {
+    /// Returns the path of a walk, or else every part that the steps of a search depend on.
+    fn identity(&self) -> impl Eq + Hash {
+        let Self {
+            path,
+            deployment,
+            nodes,
+            hosts,
+            lanes,
+            history,
+            turn: _,
+            rounds,
+            shows_steps,
+            is_reversed,
+            is_settled: _,
+            is_steady,
+        } = self;
+        let flags = (shows_steps, is_reversed, is_steady);
+        let parts = (flags, rounds, deployment, nodes, hosts, lanes, history);
+        (path, path.is_none().then_some(parts))
+    }
+
     fn new(deployment: Deployment) -> Self {
         let mut nodes = Vec::new();
         let mut lanes = Vec::new();

@@ -20,7 +20,7 @@ use crate::world::Witnessed;
 /// The number of rounds after which senders must be silent. It is far above the length of any pass.
 const MAX_ROUNDS: usize = 2_000;
 
-#[derive(Clone, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Lane {
     pub(super) route: Route,
     /// Whether the link carries nothing until it heals. Its connection may still be open.
@@ -32,7 +32,7 @@ pub(super) struct Lane {
     pub(super) connection: Option<Shared<Connection>>,
 }
 
-#[derive(Clone, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Connection {
     number: u64,
     outage: Outage,
@@ -56,7 +56,7 @@ pub(super) struct Connection {
     last_report: Option<Writers>,
 }
 
-#[derive(Clone, Copy, Hash, Default, PartialEq)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
 enum Sender {
     #[default]
     Closed,
@@ -65,7 +65,7 @@ enum Sender {
     Active,
 }
 
-#[derive(Clone, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(super) enum Traffic {
     #[default]
     Idle,
@@ -78,7 +78,7 @@ pub(super) enum Traffic {
 }
 
 /// A sender's table, and the writers whose entries it may omit.
-#[derive(Hash, Default)]
+#[derive(PartialEq, Eq, Hash, Default)]
 pub(super) struct Snapshot {
     table: Versions,
     sources: Writers,

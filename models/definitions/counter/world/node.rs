@@ -15,6 +15,7 @@ use concord_systems::counter::{CounterDelta, DataKey, Direction, Generation, PnC
 use super::deployment::{Deployment, DriverBug, Feature, NAMES, path};
 use super::network::Snapshot;
 use super::posts::{SHARED, tagged};
+use super::process::Compared;
 use super::properties::{Outcome, ensure};
 use super::reference::{Versions, store_key};
 use super::sessions::Session;
@@ -25,7 +26,7 @@ use crate::shared::Shared;
 /// The number of slices and pauses after which a process must have done the work that a caller waits for.
 const MAX_SLICES: usize = 2_000;
 
-#[derive(Clone, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Node {
     pub(super) index: usize,
     pub(super) deployment: Deployment,
@@ -33,7 +34,7 @@ pub(super) struct Node {
     /// The end of this generation's store keys.
     pub(super) writer: Arc<str>,
     pub(super) is_running: bool,
-    process: Shared<Process<Store>>,
+    process: Shared<Compared>,
     pub(super) sessions: Shared<Vec<Session>>,
     /// The processes that must not be reported as sources (CTR-44).
     pub(super) bypassed: Vec<Incarnation>,
@@ -62,13 +63,13 @@ impl Deref for Node {
     type Target = Process<Store>;
 
     fn deref(&self) -> &Process<Store> {
-        &self.process
+        &self.process.0
     }
 }
 
 impl DerefMut for Node {
     fn deref_mut(&mut self) -> &mut Process<Store> {
-        &mut self.process
+        &mut self.process.0
     }
 }
 
@@ -113,7 +114,7 @@ impl Node {
             incarnation,
             writer,
             is_running: false,
-            process: Shared::new(process),
+            process: Shared::new(Compared(process)),
             sessions: Shared::default(),
             bypassed: Vec::new(),
             interrupted: Vec::new(),
@@ -198,7 +199,7 @@ impl Node {
         path: &str,
         amount: u64,
     ) -> process::Result<(), Store> {
-        let process = &mut *self.process;
+        let process = &mut self.process.0;
         let is_staged = match self.counts % 5 {
             0 | 1 => process.staging.try_add((direction, path), amount),
             2 | 3 => process
@@ -261,7 +262,7 @@ impl Node {
         if self.staging.is_in_transaction() {
             return self.observe();
         }
-        let running = &self.process.storage.store.running;
+        let running = &self.process.0.storage.store.running;
         let mut written = std::mem::take(&mut self.staged);
         let mut outranks = true;
         written.0.retain(|key, version| {

@@ -39,7 +39,7 @@ fn is_recorded(tag: &str) -> bool {
     tag.contains("/@")
 }
 
-#[derive(Clone, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct Addition {
     action: usize,
     /// The tag that stands for it. A node has seen the addition if it has this version or a later one.
@@ -54,7 +54,7 @@ impl Addition {
 }
 
 /// An observed-remove set, as one who sees all nodes knows it.
-#[derive(Clone, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct History {
     additions: Vec<Addition>,
     /// The tags that any node has written, even if no disk has them any more.

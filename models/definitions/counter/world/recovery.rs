@@ -25,11 +25,7 @@ impl History {
             recovered.lost(),
             recovered.discarded()
         );
-        let payload = |index: usize| {
-            self.records
-                .get(index)
-                .map(|appended| appended.record.bytes())
-        };
+        let payload = |index: usize| self.records.get(index).map(|appended| &*appended.payload);
         let is_intact = |index: usize| recovered.all().any(|found| Some(found) == payload(index));
         let broken = (folded..self.durable)
             .filter(|index| !is_intact(*index))
@@ -88,7 +84,7 @@ impl History {
         for appended in self
             .records
             .iter()
-            .filter(|appended| payloads.contains(&appended.record.bytes()))
+            .filter(|appended| payloads.contains(&&*appended.payload))
         {
             expected.join(&appended.entries);
         }

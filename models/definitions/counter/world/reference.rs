@@ -13,7 +13,7 @@ use crate::shared::Shared;
 
 pub(super) const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
 
-#[derive(Clone, Hash, Default, PartialEq)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Versions(pub(super) Shared<SortedMap<Arc<str>, Version>>);
 
 impl Versions {

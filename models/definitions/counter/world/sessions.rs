@@ -17,7 +17,7 @@ pub(super) type Writers = Vec<Arc<str>>;
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// One end of a connection. As in a node, the sending end has a session too, which never gets a depth.
-#[derive(Clone, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Session {
     pub(super) connection: u64,
     pub(super) peer: usize,

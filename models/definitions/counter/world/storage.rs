@@ -16,7 +16,7 @@ use super::store::Store;
 const FOLD_LENGTHS: [u8; 5] = [40, 3, 12, 0, 1];
 
 /// The part of a store that ends with its process.
-#[derive(Clone, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Running {
     pub(super) incarnation: u64,
     /// The fold in progress, and the number of times that the process will still find it so.
@@ -99,7 +99,7 @@ impl Store {
 
 impl process::Store for Store {
     fn append(&mut self, record: Record, mode: Append) -> Outcome {
-        let appended = self.append_record(record, mode == Append::Synced)?;
+        let appended = self.append_record(record.bytes(), mode == Append::Synced)?;
         self.running.logged.join(&appended.entries);
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{KeyRange, Record, Replay, Ticket};
+use concord_systems::counter::transfer::{KeyRange, Replay, Ticket};
 use concord_systems::counter::wal::{Checkpoint, Config, File as _, Host, Note, Wal};
 
 use super::properties::{Halt, Outcome, ensure};
@@ -21,7 +21,7 @@ pub(super) const DATABASE_LENS: [u64; 4] = [160, 224, 416, 1024];
 pub(super) const POWER_FAILURES: [u16; 8] =
     [0, 0x0007, 0x01ff, 0x5555, 0xfff0, 0xffe3, 0xff7f, 0xfffe];
 
-#[derive(Clone, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct File {
     pub(super) disk: Shared<Disk>,
     /// The number of operations after which the process is killed.
@@ -46,7 +46,7 @@ impl File {
     }
 }
 
-#[derive(Clone, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Database {
     pub(super) entries: Versions,
     pub(super) checkpoint: Option<Checkpoint>,
@@ -60,16 +60,16 @@ pub(super) struct Database {
     pub(super) gaps: Vec<KeyRange>,
 }
 
-#[derive(Hash)]
+#[derive(PartialEq, Eq, Hash)]
 pub(super) struct Appended {
-    pub(super) record: Record,
+    pub(super) payload: Vec<u8>,
     pub(super) entries: Versions,
     /// Whether all earlier records were acknowledged as synced.
     pub(super) follows_synced: bool,
 }
 
 /// The oracle's history of the current log. Its numbers of records count from the first.
-#[derive(Clone, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct History {
     pub(super) records: Vec<Arc<Appended>>,
     /// The records whose append has returned.
@@ -82,7 +82,7 @@ pub(super) struct History {
     pub(super) has_lost_power: bool,
 }
 
-#[derive(Clone, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Store {
     pub(super) file: File,
     pub(super) database: Database,
@@ -137,20 +137,19 @@ impl Store {
     }
 
     /// Appends a record, and returns its contents.
-    pub(super) fn append_record(&mut self, record: Record, syncs: bool) -> Outcome<Arc<Appended>> {
+    pub(super) fn append_record(&mut self, payload: &[u8], syncs: bool) -> Outcome<Arc<Appended>> {
         self.prepare_append()?;
         let wal = self.wal.as_mut().expect("the log was created");
         let history = &mut self.history;
         // The node compares these contents with its counts, and so notices a record that cannot be decoded.
-        let decoded = Replay::decode([record.bytes()]).unwrap_or_default();
+        let decoded = Replay::decode([payload]).unwrap_or_default();
         let follows_synced = history.synced == history.written;
         let appended = Arc::new(Appended {
-            record,
+            payload: payload.to_vec(),
             entries: Versions::of(&decoded.entries),
             follows_synced,
         });
         history.records.push(Arc::clone(&appended));
-        let payload = appended.record.bytes();
         if syncs {
             self.file.run(|file| wal.append(file, payload))?;
             history.synced = history.records.len();

@@ -11,7 +11,7 @@ use crate::transfer::{
 use crate::{DataKey, path};
 
 /// A peer's message, which a process [receives](Process::receive) in slices so that requests need not wait for all of it.
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Incoming {
     slices: VecDeque<Message>,
     /// The keys of the next slice, once they are parsed.

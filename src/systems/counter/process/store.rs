@@ -8,7 +8,7 @@ use crate::transfer::{Memtable, Record, Table, Ticket};
 use crate::wal::Checkpoint;
 
 /// The work of one fold, which a store does in the background and in one transaction.
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Fold {
     /// The entries to join into the database.
     pub entries: Arc<Memtable>,

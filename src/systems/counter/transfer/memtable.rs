@@ -7,7 +7,7 @@ use super::entries::{Entries, Version};
 use super::table::{Table, Visitor};
 
 /// A set of entries that grows by sorted batches. An insertion costs O(log n) copies per entry, amortized.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Memtable {
     /// Each run has more than twice as many entries as the next. A key can be in several.
     runs: Vec<Entries>,

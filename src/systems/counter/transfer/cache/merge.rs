@@ -16,7 +16,7 @@ use crate::keys::{PATH_OFFSET, prefix_of, split_prefix};
 use crate::{Direction, path};
 
 /// The parsed store keys of some entries. They apply only to the cache that has returned them.
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Keys {
     /// `None` stands for a key that belongs to no counter.
     keys: Vec<Option<Key>>,
@@ -24,7 +24,7 @@ pub struct Keys {
     has_actions: bool,
 }
 
-#[derive(Clone, Copy, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Key {
     direction: Direction,
     /// The path may not be in normal form. That needs a test only if no cached counter has it.
