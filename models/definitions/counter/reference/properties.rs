@@ -12,14 +12,15 @@ use crate::predicates::{
     Crashed, all_equal, at_some_node, crashed, crashes_reached, fairness_if, invariant, machines,
     node_images, node_name,
 };
+use crate::violation::always;
 
+use super::oracle;
 use super::protocol::{Call, Counter, bumps_text};
-use super::{causes, oracle};
 
 /// The cluster model instantiated with the counter protocol.
 pub(super) type Cluster = cluster::Cluster<Counter>;
 type Claim = crate::checker::Claim<Cluster>;
-pub(super) type GlobalState = cluster::State<Counter>;
+type GlobalState = cluster::State<Counter>;
 
 /// The keys of the counters that workloads use.
 pub(super) const KEYS: [u8; 2] = [0, 1];
@@ -45,12 +46,11 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let awaits = cluster.bounds.publications == Publications::Awaited;
     let mut properties =
         vec![
-        Claim::always("sub_counter_monotone", |_, state| !state.ghost().total_fell)
+        always!("sub_counter_monotone", |_, state| !state.ghost().total_fell)
             .stated(
                 "A sub-counter never decreases on any replica, unless that replica loses its data. \
                  Assumes fresh generations, and that no node writes another node's sub-counter.",
             )
-            .explains_path(causes::sub_counter_fell)
             .id("CTR-S3")
             .witness("converged_after_every_fault"),
         invariant!(
@@ -61,13 +61,10 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         )
         .id("CTR-S5")
         .witness("converged_after_every_fault"),
-        Claim::always("ack_raises", |_, state| {
-            !state.ghost().acknowledged_unraised
-        })
+        always!("ack_raises", |_, state| !state.ghost().acknowledged_unraised)
         .stated(
             "The write of each acknowledged update raised the sum on its node by exactly one.",
         )
-        .explains_path(causes::sum_not_raised)
         .id("CTR-S7")
         .witness("rest_after_work"),
         invariant!(

@@ -14,10 +14,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
-use crate::merkle::fallen_entries;
-use crate::predicates::writes;
+use crate::merkle::{fall_text, fallen_entries};
+use crate::predicates::{node_name, writes};
 use crate::readable;
-use crate::violation::joined;
+use crate::violation::{joined, violates};
 
 use super::properties::KEYS;
 
@@ -386,7 +386,18 @@ impl History {
         }
         let before = seen.before.map_or(seen.disk_before, |it| protocol.disk(it));
         let after = seen.after.map_or(seen.disk, |it| protocol.disk(it));
-        self.total_fell |= fallen_entries(before, after).next().is_some();
+        for (key, was, now) in fallen_entries(before, after) {
+            self.total_fell |= violates!(
+                "sub_counter_monotone",
+                true,
+                "at {}, the sub-counter {key:?} ({}'s {} in generation {}) {}",
+                node_name(seen.node),
+                node_name(key.node.into()),
+                bumps_text(key.direction, key.key),
+                key.generation,
+                fall_text(was, now)
+            );
+        }
         self.note_calls(seen);
     }
 
@@ -412,10 +423,17 @@ impl History {
             });
             bumps.extend(ended.map(|call| (call, block.key)));
             let SmallKey { direction, key, .. } = block.key;
-            let sums = [after, before].map(|machine| machine.sum(direction, &key));
+            let [was, now] = [before, after].map(|machine| machine.sum(direction, &key));
             let call = bumps.iter().rev().find(|(_, key)| *key == block.key);
             if let Some((call, _)) = call
-                && sums[0].wrapping_sub(sums[1]) != 1
+                && violates!(
+                    "ack_raises",
+                    now != was.wrapping_add(1),
+                    "at {}, an acknowledged bump took the sum of {} from {was} to {now}, expected {}",
+                    node_name(seen.node),
+                    bumps_text(direction, key),
+                    was.wrapping_add(1)
+                )
             {
                 self.unraised.insert(*call, ());
             }

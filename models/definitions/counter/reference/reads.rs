@@ -15,9 +15,8 @@ use stateright::Model;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
 use crate::documented_model;
-use crate::predicates::last_step;
 use crate::registry::{Budget, Precompiled, Status, VariantOf};
-use crate::violation::joined;
+use crate::violation::{always, joined, violates};
 use crate::{merkle, readable};
 
 /// Returns the model `counter/reads`.
@@ -34,7 +33,6 @@ pub(super) struct Reads {
     strategies: Strategies,
     bumps: u8,
     reads: u8,
-    closes: bool,
 }
 
 /// The state of the replica and its callers.
@@ -155,13 +153,34 @@ impl Reads {
             return;
         };
         flags.interleaved |= reading.interleaved;
-        if !value.is_some_and(|value| reading.values.contains(&value)) {
-            match (reading.cut, reading.interleaved) {
-                (true, _) => flags.truncated = true,
-                (false, true) => flags.torn = true,
-                (false, false) => flags.leaked = true,
-            }
+        if value.is_some_and(|value| reading.values.contains(&value)) {
+            return;
         }
+        let (flag, property, context) = match (reading.cut, reading.interleaved) {
+            (true, _) => (
+                &mut flags.truncated,
+                "no_silent_truncation",
+                " or an error, because closing cut its query short",
+            ),
+            (false, true) => (
+                &mut flags.torn,
+                "atomic_read",
+                ", the only values that the counter had during the read",
+            ),
+            (false, false) => (
+                &mut flags.leaked,
+                "key_isolation",
+                "; the bumps of other keys must not count",
+            ),
+        };
+        *flag = violates!(
+            property,
+            true,
+            "the read of {} returned {}, expected {}{context}",
+            KEYS[usize::from(reading.key)],
+            value.map_or("no value".to_owned(), |value| value.to_string()),
+            joined(&reading.values, " or ")
+        );
     }
 }
 
@@ -212,7 +231,7 @@ impl Model for Reads {
                 }
             }
         }
-        if self.closes && !process.machine.is_closed() {
+        if !process.machine.is_closed() {
             actions.push(Action::Close);
         }
     }
@@ -261,7 +280,7 @@ impl Checkable for Reads {
             ("bumps", self.bumps),
             ("reads", self.reads),
             ("keys", KEYS.len() as u8),
-            ("closes", u8::from(self.closes)),
+            ("closes", 1),
         ])
     }
 
@@ -270,11 +289,14 @@ impl Checkable for Reads {
     }
 
     fn kinds(&self) -> Vec<&'static str> {
-        let mut kinds = vec!["increment", "decrement", "read", "query"];
-        if self.closes {
-            kinds.extend(["query_cut", "close"]);
-        }
-        kinds
+        vec![
+            "increment",
+            "decrement",
+            "read",
+            "query",
+            "query_cut",
+            "close",
+        ]
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {
@@ -343,24 +365,21 @@ impl Checkable for Reads {
 /// Returns the properties of `counter/reads`.
 fn properties(_: &Reads) -> Vec<Stated<Reads>> {
     vec![
-        Claim::always("atomic_read", |_, process| !process.flags.torn)
+        always!("atomic_read", |_, process| !process.flags.torn)
             .stated(
                 "A read returns a value that the counter had at some instant between its call and \
                  its return.",
             )
-            .explains_path(wrong_read)
             .id("CTR-S9")
             .witness("read_among_bumps"),
-        Claim::always("no_silent_truncation", |_, process| {
-            !process.flags.truncated
-        })
+        always!("no_silent_truncation", |_, process| !process
+            .flags
+            .truncated)
         .stated("A read returns either a value computed from complete sums or an error.")
-        .explains_path(wrong_read)
         .id("CTR-S10")
         .witness("read_refused"),
-        Claim::always("key_isolation", |_, process| !process.flags.leaked)
+        always!("key_isolation", |_, process| !process.flags.leaked)
             .stated("Updates of one key never change the result of reading another key.")
-            .explains_path(wrong_read)
             .id("CTR-S11")
             .witness("deficit"),
         Claim::sometimes("read_among_bumps", |_, process| process.flags.interleaved)
@@ -374,40 +393,6 @@ fn properties(_: &Reads) -> Vec<Stated<Reads>> {
     ]
 }
 
-/// Explains a wrong read by replaying the query that ended it.
-fn wrong_read(_: &Reads, states: &[Process], actions: &[Action]) -> String {
-    let (process, _) = last_step(states);
-    let (Some(reading), Some(&Action::Query(end))) = (&process.reading, actions.last()) else {
-        return String::new();
-    };
-    let result = match Reads::drive(
-        &mut State::clone(&process.machine),
-        Input::Queried { call: CALL, end },
-    ) {
-        Some(Ok(Some(value))) => format!("returned {value}"),
-        Some(Err(failure)) => format!("failed with {failure:?}"),
-        _ => "returned no value".to_owned(),
-    };
-    let key = KEYS[usize::from(reading.key)];
-    let allowed = joined(&reading.values, " or ");
-    let bumped = KEYS
-        .into_iter()
-        .zip(process.counted)
-        .filter(|(other, bumps)| *other != key && *bumps != (0, 0));
-    let bumped = Vec::from_iter(bumped.map(|(other, _)| other));
-    let context = if reading.cut || matches!(end, QueryEnd::Cut(_)) {
-        " or an error, because closing cut its query short".to_owned()
-    } else if reading.interleaved {
-        ", the only values that the counter had during the read".to_owned()
-    } else if !bumped.is_empty() {
-        format!("; the bumps of {} must not count", bumped.join(" and "))
-    } else {
-        let (up, down) = process.counted[usize::from(reading.key)];
-        format!(" (increments {up}, decrements {down})")
-    };
-    format!("the read of {key} {result}, expected {allowed}{context}")
-}
-
 /// Returns the model without defects.
 fn correct(budget: Budget) -> Reads {
     let (bumps, reads) = match budget {
@@ -418,7 +403,6 @@ fn correct(budget: Budget) -> Reads {
         strategies: Strategies::CORRECT,
         bumps,
         reads,
-        closes: true,
     }
 }
 
