@@ -1,6 +1,6 @@
 //! The registry entry of the replicated counter.
 
-use concord_model_definitions::counter::{crdt, log, network, reference, world};
+use concord_model_definitions::counter::{crdt, network, reference, world};
 use concord_model_definitions::replay;
 
 use crate::registry::{NotExpressible, Subject, System};
@@ -50,7 +50,6 @@ pub const SYSTEM: System = System {
 };
 
 const IN_MEMORY: &str = "Checks the current core, `counter::Process`, on a store in memory.";
-const LOG: &str = "Checks the current core's write-ahead log, `counter::wal`, which nodes run.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
@@ -59,7 +58,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         checking(IN_MEMORY, [crdt::model()]),
         presets(world::presets()),
         checking(IN_MEMORY, [network::model()]),
-        checking(LOG, log::models()),
+        presets(world::log::presets()),
     ];
     groups.into_iter().flatten().collect()
 }

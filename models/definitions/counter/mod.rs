@@ -5,7 +5,6 @@
 
 pub mod crdt;
 mod host;
-pub mod log;
 pub mod network;
 pub mod reference;
 pub mod workload;

@@ -6,6 +6,7 @@ use concord_systems::counter::transfer::Ticket;
 use super::Cluster;
 use super::action::{Action, LinkStep, NodeStep};
 use super::deployment::{DriverBug, Feature, path};
+use super::disk::Survivors;
 use super::node::Node;
 use super::posts::ACTIONS;
 use super::properties::{Outcome, ensure};
@@ -86,24 +87,31 @@ impl Cluster {
             }
             return;
         }
-        for kept in POWER_FAILURES {
-            offer(true, NodeStep::PowerFailure(kept));
+        for fault in self.disk_faults(node, &POWER_FAILURES, store.log_offsets()) {
+            offer(true, fault);
         }
-        for offset in store.log_offsets() {
-            offer(
-                store.database.checkpoint.is_some(),
-                NodeStep::DamageLog(offset),
-            );
+    }
+
+    /// Returns the faults of a node's disk, with these power failures and these offsets of damage to its log.
+    pub(super) fn disk_faults(
+        &self,
+        node: &Node,
+        power_failures: &[u16],
+        log_offsets: impl Iterator<Item = u16>,
+    ) -> Vec<NodeStep> {
+        let database = &node.storage.store.database;
+        let mut faults = Vec::from_iter(power_failures.iter().copied().map(NodeStep::PowerFailure));
+        if database.checkpoint.is_some() {
+            faults.extend(log_offsets.map(NodeStep::DamageLog));
         }
-        for index in 0..store.database.entries.0.len() {
-            offer(true, NodeStep::DamageEntry(index));
-        }
-        offer(!store.database.lost.is_empty(), NodeStep::DamageRanges);
-        offer(true, NodeStep::LoseData);
-        offer(host.backup.is_some(), NodeStep::Restore);
-        for source in 0..self.nodes.len() {
-            offer(source != node.index, NodeStep::Copy(source));
-        }
+        faults.extend((0..database.entries.0.len()).map(NodeStep::DamageEntry));
+        faults.extend((!database.lost.is_empty()).then_some(NodeStep::DamageRanges));
+        faults.push(NodeStep::LoseData);
+        let has_backup = self.hosts[node.index].backup.is_some();
+        faults.extend(has_backup.then_some(NodeStep::Restore));
+        let others = (0..self.nodes.len()).filter(|source| *source != node.index);
+        faults.extend(others.map(NodeStep::Copy));
+        faults
     }
 
     pub(super) fn step_node(
@@ -178,7 +186,7 @@ impl Cluster {
             NodeStep::Doom(operations) => node.storage.store.file.remaining = Some(operations),
             NodeStep::Start => self.start(index, witnessed)?,
             NodeStep::PowerFailure(kept) => {
-                node.storage.store.lose_power(kept);
+                node.storage.store.lose_power(Survivors::Mask(kept));
                 host.tickets.clear();
             }
             NodeStep::DamageLog(offset) => node.storage.store.damage_log(offset),

@@ -5,7 +5,9 @@
 
 mod action;
 mod deployment;
+mod disk;
 mod hosts;
+pub mod log;
 mod network;
 mod node;
 mod posts;
@@ -199,10 +201,6 @@ impl World for Cluster {
                 (true, true) => "repairing",
                 (true, false) => "running",
             };
-            let folded = store
-                .database
-                .checkpoint
-                .map_or(0, |checkpoint| checkpoint.folded);
             let name = node.name();
             show(name, "", status.to_owned());
             show(name, " staged", node.staged.to_string().replace("@0", ""));
@@ -213,14 +211,7 @@ impl World for Cluster {
             );
             show(name, " table", node.published.to_string());
             show(name, " database", store.database.entries.to_string());
-            show(
-                name,
-                " log",
-                format!(
-                    "{} written, {} synced, {folded} folded",
-                    store.history.written, store.history.synced
-                ),
-            );
+            show(name, " log", store.log_text());
         }
         for lane in &self.lanes {
             let Some(connection) = &lane.connection else {

@@ -3,10 +3,10 @@
 use concord_systems::counter::transfer::{KeyRange, Rebuild, Replay};
 use concord_systems::counter::wal::{Host as _, Recovered, Wal};
 
+use super::disk::{Damage, Process, Survivors};
 use super::properties::{Outcome, ensure};
 use super::reference::Versions;
-use super::store::{DATABASE_LENS, History, LAYOUT, POWER_FAILURES, Store};
-use crate::counter::log::disk::{Damage, Process};
+use super::store::{DATABASE_LENS, History, POWER_FAILURES, Store};
 
 impl History {
     /// Returns whether damage and a second fault may have removed the end of the log or its anchors unnoticed.
@@ -32,9 +32,9 @@ impl History {
             .count();
         ensure!(
             RECORDS_SURVIVE,
-            broken <= self.damages,
-            "{broken} synced records are missing after {} flipped bits",
-            self.damages
+            broken <= self.breakable,
+            "{broken} synced records are missing, but damage explains at most {}",
+            self.breakable
         );
         if is_refused && recovered.lost() > 0 {
             return Ok(());
@@ -109,7 +109,7 @@ impl History {
 impl Store {
     /// Opens the log, and returns its checked records.
     pub(super) fn read_log(&mut self) -> Outcome<Option<Recovered>> {
-        self.wal = self.file.run(|file| Wal::open(file, LAYOUT))?;
+        self.wal = self.file.run(|file| Wal::open(file, self.layout))?;
         let len = self.found_len();
         ensure!(
             DATABASE_IS_SEPARATE,
@@ -127,7 +127,7 @@ impl Store {
         };
         let recovered = self
             .file
-            .run(|file| Recovered::read(file, LAYOUT, self.wal.as_ref(), checkpoint))?;
+            .run(|file| Recovered::read(file, self.layout, self.wal.as_ref(), checkpoint))?;
         self.history.check(&recovered, checkpoint.folded as usize)?;
         let is_exposed = self.wal.is_none() && recovered.unfolded().next().is_some();
         ensure!(
@@ -145,7 +145,7 @@ impl Store {
         }
         for kept in POWER_FAILURES {
             let mut copy = self.clone();
-            copy.lose_power(kept);
+            copy.lose_power(Survivors::Mask(kept));
             copy.read_log()?;
         }
         for offset in self.log_offsets() {
@@ -174,10 +174,8 @@ impl Store {
                 break;
             }
             if let Some(offset) = process.interrupted {
-                process
-                    .disk
-                    .damage(Damage::FlipBit(offset as u16), LAYOUT.sector as usize);
-                copy.lose_power(u16::MAX);
+                process.disk.damage(Damage::FlipBit(offset as u16));
+                copy.lose_power(Survivors::Mask(u16::MAX));
                 copy.try_garbled_recoveries(failures - 1)?;
             }
         }
@@ -197,28 +195,39 @@ impl Store {
         if has_damaged_log || self.database.has_damaged_ranges || !self.database.gaps.is_empty() {
             return self.rebuild(recovered.as_ref());
         }
-        if let Some(wal) = &mut self.wal {
-            self.file.run(|file| wal.adopt(file))?;
-        }
-        self.lens = [self.found_len(); 2];
+        self.adopt_log()?;
+        self.accept(recovered.as_ref());
         if let Some(recovered) = recovered {
             let entries = self.history.replay(&Vec::from_iter(recovered.unfolded()))?;
-            // The loss of any later record was excused, and must not count against the next recovery.
             let end = recovered.checkpoint().folded as usize;
-            let History {
-                written,
-                durable,
-                synced,
-                ..
-            } = &mut self.history;
-            for count in [written, durable, synced] {
-                *count = end.min(*count);
-            }
             self.resize(DATABASE_LENS[end % DATABASE_LENS.len()])?;
             self.folded = entries.beyond(&self.database.entries);
             self.fold_recovered(&recovered)?;
         }
         Ok(())
+    }
+
+    pub(super) fn adopt_log(&mut self) -> Outcome {
+        match &mut self.wal {
+            Some(wal) => self.file.run(|file| wal.adopt(file)),
+            None => Ok(()),
+        }
+    }
+
+    /// Lets the oracle go on from the length and the records that a recovery has found.
+    pub(super) fn accept(&mut self, recovered: Option<&Recovered>) {
+        self.lens = [self.found_len(); 2];
+        // The loss of any later record was excused, and must not count against the next recovery.
+        let end = recovered.map_or(0, |recovered| recovered.checkpoint().folded as usize);
+        let History {
+            written,
+            durable,
+            synced,
+            ..
+        } = &mut self.history;
+        for count in [written, durable, synced] {
+            *count = end.min(*count);
+        }
     }
 
     fn rebuild(&mut self, recovered: Option<&Recovered>) -> Outcome {

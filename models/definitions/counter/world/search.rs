@@ -240,28 +240,16 @@ impl Cluster {
     /// Each start also tries the recovery after many other power failures and flipped bits, so a few suffice here.
     fn faults(&self, node: &Node) -> Vec<NodeStep> {
         let store = &node.storage.store;
-        let mut faults = vec![NodeStep::Backup, NodeStep::LoseData];
+        let mut faults = vec![NodeStep::Backup];
         if node.is_running {
             faults.extend([NodeStep::Close, NodeStep::Crash]);
         }
         if store.file.remaining.is_none() {
             faults.extend([0, 1, 2, 3, 4, 5, 6, 8].map(NodeStep::Doom));
         }
-        faults.extend([0, 0x5555].map(NodeStep::PowerFailure));
-        if store.database.checkpoint.is_some() {
-            // These offsets are in the mark and in the first record.
-            faults.extend(store.log_offsets().skip(2).take(2).map(NodeStep::DamageLog));
-        }
-        faults.extend((0..store.database.entries.0.len()).map(NodeStep::DamageEntry));
-        faults.extend((!store.database.lost.is_empty()).then_some(NodeStep::DamageRanges));
-        faults.extend(
-            self.hosts[node.index]
-                .backup
-                .is_some()
-                .then_some(NodeStep::Restore),
-        );
-        let others = (0..self.nodes.len()).filter(|source| *source != node.index);
-        faults.extend(others.map(NodeStep::Copy));
+        // These offsets are in the mark and in the first record.
+        let log_offsets = store.log_offsets().skip(2).take(2);
+        faults.extend(self.disk_faults(node, &[0, 0x5555], log_offsets));
         faults
     }
 }

@@ -62,7 +62,11 @@ impl Store {
             .read_log()
             .map_err(|halt| halt.after("a crash at this point"))?;
         self.folded = Versions::of(&fold.entries.iter_from("").collect());
-        self.fold(fold.checkpoint)?;
+        self.commit_fold(fold.checkpoint)
+    }
+
+    pub(super) fn commit_fold(&mut self, checkpoint: Option<Checkpoint>) -> Outcome {
+        self.fold(checkpoint)?;
         // Other threads append during a fold, and reuse freed space at once.
         let freed_at = self.running.freed_at.take();
         ensure!(

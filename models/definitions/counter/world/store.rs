@@ -5,15 +5,17 @@ use std::sync::Arc;
 use concord_systems::counter::transfer::{KeyRange, Replay, Ticket};
 use concord_systems::counter::wal::{Checkpoint, Config, File as _, Host, Note, Wal};
 
+use super::disk::{Damage, Disk, Killed, Process, SECTOR, Survivors};
 use super::properties::{Halt, Outcome, ensure};
 use super::reference::Versions;
 use super::storage::Running;
-use crate::counter::log::disk::{Damage, Disk, Killed, Process};
 use crate::shared::Shared;
 
-pub(super) const LAYOUT: Config = Config {
-    sector: 32,
-    page: 128,
+/// The length of the header, the anchors and the mark.
+pub(super) const FIRST_PAGE: u64 = 4 * SECTOR;
+const LAYOUT: Config = Config {
+    sector: SECTOR,
+    page: FIRST_PAGE,
     growth: 256,
 };
 pub(super) const DATABASE_LENS: [u64; 4] = [160, 224, 416, 1024];
@@ -79,11 +81,14 @@ pub(super) struct History {
     /// The records that the log knows to be durable.
     pub(super) synced: usize,
     pub(super) damages: usize,
+    /// The number of records that these damages can have broken.
+    pub(super) breakable: usize,
     pub(super) has_lost_power: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Store {
+    pub(super) layout: Config,
     pub(super) file: File,
     pub(super) database: Database,
     /// The length that the database has set last, and that which it is setting.
@@ -103,15 +108,20 @@ pub(super) struct Store {
 
 impl Store {
     pub(super) fn new() -> Self {
-        let disk = Shared::new(Disk::new(DATABASE_LENS[0] as usize));
+        Self::with_layout(LAYOUT, DATABASE_LENS[0])
+    }
+
+    pub(super) fn with_layout(layout: Config, database_len: u64) -> Self {
+        let disk = Shared::new(Disk::new(database_len as usize));
         Self {
+            layout,
             file: File {
                 disk,
                 remaining: None,
                 is_killed: false,
             },
             database: Database::default(),
-            lens: [DATABASE_LENS[0]; 2],
+            lens: [database_len; 2],
             wal: None,
             logs: 0,
             flip_shift: 0,
@@ -130,8 +140,8 @@ impl Store {
 
     /// Returns the database for an atomic change, which may use all its pages and syncs the file.
     pub(super) fn transaction(&mut self) -> Outcome<&mut Database> {
-        let pages = vec![0xdb; (self.lens[0] - LAYOUT.page) as usize];
-        self.file.run(|file| file.write(LAYOUT.page, &pages))?;
+        let pages = vec![0xdb; (self.lens[0] - FIRST_PAGE) as usize];
+        self.file.run(|file| file.write(FIRST_PAGE, &pages))?;
         self.sync()?;
         Ok(&mut self.database)
     }
@@ -214,13 +224,29 @@ impl Store {
     }
 
     pub(super) fn resize(&mut self, len: u64) -> Outcome {
-        let Some(wal) = &mut self.wal else {
+        if self.wal.is_none() {
             return Ok(());
-        };
+        }
+        self.change_len(len, |wal, file| wal.resize_database(file, len))?;
+        self.note_resized()
+    }
+
+    /// Runs a part of a resize. From now on, a recovery may find either length.
+    pub(super) fn change_len<T>(
+        &mut self,
+        len: u64,
+        part: impl FnOnce(&mut Wal, &mut Process<'_>) -> Result<T, Killed>,
+    ) -> Outcome<T> {
+        let wal = self.wal.as_mut().expect("a log exists");
         self.lens[1] = len;
-        self.file.run(|file| wal.resize_database(file, len))?;
+        self.file.run(|file| part(wal, file))
+    }
+
+    /// Checks a resize that has ended.
+    pub(super) fn note_resized(&mut self) -> Outcome {
+        let len = self.lens[1];
         let mut durable = (*self.file.disk).clone();
-        durable.keep_changes(&|_| false);
+        durable.lose_power(Survivors::First(0));
         let added = durable
             .cached
             .get(self.lens[0].min(len) as usize..len as usize);
@@ -234,10 +260,8 @@ impl Store {
         Ok(())
     }
 
-    pub(super) fn lose_power(&mut self, kept: u16) {
-        self.file
-            .disk
-            .keep_changes(&|change| kept >> (change % 16) & 1 == 1);
+    pub(super) fn lose_power(&mut self, survivors: Survivors) {
+        self.file.disk.lose_power(survivors);
         self.history.has_lost_power = true;
     }
 
@@ -252,12 +276,27 @@ impl Store {
     }
 
     pub(super) fn damage_log(&mut self, offset: u16) {
-        self.file.disk.damage(
-            Damage::FlipBit(offset + self.flip_shift),
-            LAYOUT.sector as usize,
-        );
+        self.damage(Damage::FlipBit(offset + self.flip_shift));
         self.flip_shift = (self.flip_shift + 1) % 16;
+    }
+
+    pub(super) fn damage(&mut self, damage: Damage) {
+        self.file.disk.damage(damage);
         self.history.damages += 1;
+        self.history.breakable += match damage {
+            Damage::FlipBit(_) => 1,
+            // A record is longer than a sector.
+            Damage::ZeroSector(_) => 2,
+            Damage::Truncate(_) => self.history.records.len(),
+        };
+    }
+
+    pub(super) fn log_text(&self) -> String {
+        let History {
+            written, synced, ..
+        } = self.history;
+        let folded = self.database.checkpoint.map_or(0, |end| end.folded);
+        format!("{written} written, {synced} synced, {folded} folded")
     }
 
     /// Destroys an entry. As in a B-tree, only its neighbors bound the loss.
@@ -321,7 +360,7 @@ impl Host for Store {
             self.database.checkpoint.is_some_and(|end| end.id == id),
             "a file gets a log of which its database does not know"
         );
-        self.wal = Some(self.file.run(|file| Wal::create(file, LAYOUT, id))?);
+        self.wal = Some(self.file.run(|file| Wal::create(file, self.layout, id))?);
         Ok(())
     }
 

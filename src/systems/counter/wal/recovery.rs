@@ -59,7 +59,7 @@ fn intact_payload_at(bytes: &[u8], start: usize) -> Option<Range<usize>> {
 }
 
 /// The contents of a log after a crash.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Recovered {
     checkpoint: Checkpoint,
     /// The contents of `area`.

@@ -1,18 +1,20 @@
 //! A file under a page cache, whose process can be killed at any change.
 
+use std::fmt::{self, Display};
 use std::ops::Range;
 
 use concord_systems::counter::wal::File;
 use serde::{Deserialize, Serialize};
 
-/// The number of bytes that a power failure keeps or loses together: half a sector of the model, so that it tears
-/// anchors and records.
-const UNIT: usize = 16;
+pub(super) const SECTOR: u64 = 32;
 
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(crate) struct Disk {
+/// The number of bytes that a power failure keeps or loses together. It tears anchors and records.
+const UNIT: usize = SECTOR as usize / 2;
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Disk {
     /// The contents that a process reads.
-    pub(crate) cached: Vec<u8>,
+    pub(super) cached: Vec<u8>,
     /// The contents that survive a power failure for certain.
     durable: Vec<u8>,
 }
@@ -25,19 +27,43 @@ pub(super) enum Survivors {
     First(u8),
     Only(u8),
     AllBut(u8),
+    /// Bit `i % 16` says whether change `i` survives.
+    Mask(u16),
+}
+
+impl Display for Survivors {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::First(0) => f.write_str("no unsynced change"),
+            Self::First(count) => write!(f, "unsynced changes 1 to {count}"),
+            Self::Only(kept) => write!(f, "only unsynced change {}", kept + 1),
+            Self::AllBut(lost) => write!(f, "all but unsynced change {}", lost + 1),
+            Self::Mask(kept) => write!(f, "the changes {kept:#018b}"),
+        }
+    }
 }
 
 /// A change that a failing disk makes, at this offset.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Damage {
+pub(super) enum Damage {
     FlipBit(u16),
     ZeroSector(u16),
     Truncate(u16),
 }
 
+impl Display for Damage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::FlipBit(offset) => write!(f, "flip a bit of byte {offset}"),
+            Self::ZeroSector(offset) => write!(f, "zero the sector at byte {offset}"),
+            Self::Truncate(len) => write!(f, "truncate the file to {len} bytes"),
+        }
+    }
+}
+
 impl Disk {
-    pub(crate) fn new(len: usize) -> Self {
+    pub(super) fn new(len: usize) -> Self {
         Self {
             cached: vec![0; len],
             durable: vec![0; len],
@@ -49,8 +75,9 @@ impl Disk {
         let units = self.cached.chunks(UNIT).enumerate();
         units.filter_map(|(index, unit)| {
             let durable = self.durable.get(index * UNIT..).unwrap_or_default();
-            let durable = durable.iter().chain(std::iter::repeat(&0));
-            (!unit.iter().eq(durable.take(unit.len()))).then_some(index * UNIT)
+            let (common, added) = unit.split_at(unit.len().min(durable.len()));
+            let is_synced = durable.starts_with(common) && added.iter().all(|byte| *byte == 0);
+            (!is_synced).then_some(index * UNIT)
         })
     }
 
@@ -59,16 +86,14 @@ impl Disk {
         self.unsynced_units().count() as u8 + u8::from(self.cached.len() != self.durable.len())
     }
 
+    /// Undoes the unsynced changes that do not survive.
     pub(super) fn lose_power(&mut self, survivors: Survivors) {
-        self.keep_changes(&|change| match survivors {
+        let survives = |change: usize| match survivors {
             Survivors::First(count) => change < count.into(),
             Survivors::Only(kept) => change == usize::from(kept),
             Survivors::AllBut(lost) => change != usize::from(lost),
-        });
-    }
-
-    /// Undoes the unsynced changes that do not survive. They are numbered as in [`Survivors`].
-    pub(crate) fn keep_changes(&mut self, survives: &dyn Fn(usize) -> bool) {
+            Survivors::Mask(kept) => kept >> (change % 16) & 1 == 1,
+        };
         let units = Vec::from_iter(self.unsynced_units());
         if survives(units.len()) {
             self.durable.resize(self.cached.len(), 0);
@@ -82,7 +107,7 @@ impl Disk {
         self.cached.clone_from(&self.durable);
     }
 
-    pub(crate) fn damage(&mut self, damage: Damage, sector: usize) {
+    pub(super) fn damage(&mut self, damage: Damage) {
         for bytes in [&mut self.cached, &mut self.durable] {
             match damage {
                 Damage::FlipBit(offset) => {
@@ -90,7 +115,7 @@ impl Disk {
                     byte.for_each(|byte| *byte ^= 0x40);
                 }
                 Damage::ZeroSector(offset) => {
-                    let sector = bytes.iter_mut().skip(offset.into()).take(sector);
+                    let sector = bytes.iter_mut().skip(offset.into()).take(SECTOR as usize);
                     sector.for_each(|byte| *byte = 0);
                 }
                 Damage::Truncate(len) => bytes.truncate(len.into()),
@@ -100,17 +125,17 @@ impl Disk {
 }
 
 /// A process's access to a disk.
-pub(crate) struct Process<'a> {
-    pub(crate) disk: &'a mut Disk,
+pub(super) struct Process<'a> {
+    pub(super) disk: &'a mut Disk,
     /// The number of changes and syncs after which the process is killed.
-    pub(crate) remaining: u8,
+    pub(super) remaining: u8,
     /// The offset of the durable write that the kill has interrupted, if any.
-    pub(crate) interrupted: Option<u64>,
+    pub(super) interrupted: Option<u64>,
 }
 
 /// The error of every access after the kill.
 #[derive(Debug)]
-pub(crate) struct Killed;
+pub(super) struct Killed;
 
 impl Process<'_> {
     /// Returns the disk for one change or sync, unless the process is killed first.
