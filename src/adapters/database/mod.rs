@@ -18,6 +18,7 @@ pub(crate) mod salvage;
 pub(crate) mod schema;
 #[cfg(test)]
 mod tests;
+pub(crate) mod uncached;
 
 use std::fmt;
 use std::marker::PhantomData;

@@ -165,7 +165,11 @@ pub(super) struct Tree {
 /// The content of a verified page.
 pub(super) enum Page<'a> {
     Leaf(Vec<(&'a [u8], &'a [u8])>),
-    Branch(Vec<PageRef>),
+    /// Each child but the last has the keys up to the one at its position.
+    Branch {
+        keys: Vec<&'a [u8]>,
+        children: Vec<PageRef>,
+    },
 }
 
 impl Tree {
@@ -213,14 +217,15 @@ impl Tree {
         let numbers = 8 + 16 * (count + 1);
         let key_ends = numbers + 8 * (count + 1);
         let start = key_ends + ends_size(self.key_size, count);
-        let (_, end) = items(page, count, self.key_size, key_ends, start)?;
+        let (keys, end) = items(page, count, self.key_size, key_ends, start)?;
         let children = (0..=count).map(|child| {
             Some(PageRef {
                 number: u64::from_le_bytes(bytes_at(page, numbers + 8 * child)?),
                 checksum: u128::from_le_bytes(bytes_at(page, 8 + 16 * child)?),
             })
         });
-        Some((end, Page::Branch(children.collect::<Option<_>>()?)))
+        let children = children.collect::<Option<_>>()?;
+        Some((end, Page::Branch { keys, children }))
     }
 }
 

@@ -64,7 +64,7 @@ fn visit_pages(
             buffer.resize((bytes.end - bytes.start) as usize, 0);
             storage.read(bytes.start, &mut buffer)?;
             match tree.decode(page, &buffer) {
-                Some(Page::Branch(children)) => pending.extend(children),
+                Some(Page::Branch { children, .. }) => pending.extend(children),
                 Some(Page::Leaf(records)) => records.iter().for_each(|(_, value)| on_value(value)),
                 None => {
                     let cause = format!("bytes {bytes:?}: checksum mismatch");

@@ -341,7 +341,7 @@ impl Salvage {
         while let Some(page) = pending.pop() {
             let open_loss = losses.last_mut().filter(|loss| loss.gap.before.is_none());
             match self.read_page(tree, page, &mut buffer) {
-                Ok(Page::Branch(children)) => pending.extend(children.into_iter().rev()),
+                Ok(Page::Branch { children, .. }) => pending.extend(children.into_iter().rev()),
                 Ok(Page::Leaf(records)) => {
                     if let Some(loss) = open_loss {
                         loss.gap.before = records.first().map(|(key, _)| key.to_vec());

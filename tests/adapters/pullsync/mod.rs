@@ -2,5 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
+mod eviction;
 mod storage;
 mod transport;

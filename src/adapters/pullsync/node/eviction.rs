@@ -98,7 +98,7 @@ async fn answer_page(shared: &Shared, stream: &mut Stream) -> io::Result<()> {
                 address: Address(*record.first_chunk().expect("a record has an address")),
                 fingerprint: u64::from_be_bytes(*record.last_chunk().expect("and a fingerprint")),
             };
-            u8::from(eviction::keeps(store, &candidate))
+            u8::from(store.keeps(&candidate))
         }))
     });
     stream.write_all(&answers).await?;

@@ -18,6 +18,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use concord_systems::pullsync::epoch::Epoch;
+use concord_systems::pullsync::eviction;
 use concord_systems::pullsync::limits::{BINS, HASH_SIZE};
 use concord_systems::pullsync::process::repair::{Candidate, LostChunks, Missing, end};
 use concord_systems::pullsync::process::{
@@ -30,7 +31,7 @@ use concord_systems::pullsync::{
 use data_encoding::HEXLOWER;
 use redb::{
     Durability, ReadTransaction, ReadableDatabase, ReadableTable, ReadableTableMetadata,
-    StorageBackend, TableDefinition, WriteTransaction,
+    StorageBackend, TableDefinition, TableHandle as _, Value, WriteTransaction,
 };
 use serde::Serialize;
 use smol_str::format_smolstr;
@@ -39,6 +40,7 @@ use crate::cluster::ClusterName;
 use crate::database::file::{self, Kind, begin};
 use crate::database::monitor::Monitor;
 use crate::database::schema::{Flaw, note_uploads, read_cluster, write_cluster};
+use crate::database::uncached::Uncached;
 use crate::error::Error;
 use crate::integrity::Damage;
 use tables::{Reading, Writing, read_epochs, read_stamps};
@@ -109,6 +111,7 @@ pub struct ChunkStore {
     file: String,
     redb: redb::Database,
     monitor: Monitor,
+    uncached: Uncached,
     overlay: Address,
     cluster: Option<ClusterName>,
     /// The number of indexed chunks in each bin.
@@ -169,6 +172,7 @@ impl ChunkStore {
     fn new(file: String, opened: file::Opened<Metadata>, overlay: Address) -> Self {
         Self {
             file,
+            uncached: Uncached::new(&opened),
             redb: opened.redb,
             monitor: opened.monitor,
             overlay,
@@ -235,6 +239,32 @@ impl ChunkStore {
     /// Sets the function that is called at the first damaged read, before that read fails.
     pub(super) fn on_damage(&self, listener: impl Fn(&Damage) + Send + Sync + 'static) {
         self.monitor.on_damage(listener);
+    }
+
+    /// Returns whether the file holds this version of a peer's chunk as an upload (spec 3.5).
+    ///
+    /// The peer will delete its copy, so the cache is no proof. Damage that this finds stops the store, like any other.
+    pub(super) fn keeps(&self, candidate: &eviction::Candidate<Address>) -> bool {
+        let address = &candidate.address;
+        let is_intact = |from: &ReadTransaction| {
+            Ok(self.is_in_file(from, CHUNKS, address)?
+                && self.is_in_file(from, STAMPS, address)?
+                && self.is_in_file(from, EVICTABLE, address)?)
+        };
+        eviction::keeps(self, candidate) && self.read(is_intact) == Ok(true)
+    }
+
+    /// Returns whether the file agrees with a transaction about a record, or about its absence.
+    fn is_in_file<V: Value + 'static>(
+        &self,
+        from: &ReadTransaction,
+        table: TableDefinition<'_, &'static Hash, V>,
+        address: &Address,
+    ) -> Result<bool, Flaw> {
+        let cached = from.open_table(table)?.get(&address.0)?;
+        let cached = cached.map(|record| V::as_bytes(&record.value()).as_ref().to_vec());
+        let stored = self.uncached.get(table.name(), &address.0);
+        Ok(stored.is_ok_and(|stored| stored == cached))
     }
 
     /// Returns the overlay of the node that owns the store.
