@@ -4,6 +4,7 @@ mod chunks;
 mod forms;
 mod nodes;
 mod puller;
+mod random;
 mod serving;
 mod turns;
 mod values;
