@@ -11,14 +11,14 @@ use crate::store::Storage;
 use crate::version::Version;
 
 /// A version of a chunk that a node is asked to evict.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Candidate<A> {
     pub address: A,
     pub fingerprint: u64,
 }
 
 /// An eviction that waits for the answers of the node's peers.
-#[derive(Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Eviction<A> {
     /// The requested addresses that the node holds, in the order of the request.
     held: Vec<A>,
@@ -61,14 +61,14 @@ impl<A: Copy + Ord> Eviction<A> {
     ///
     /// `kept` yields the peers' confirmations in batches, as they arrive. It is read only until every candidate is
     /// confirmed, so a slow peer need not be awaited. `delete` passes [`Input::Evict`](crate::process::Input::Evict) to
-    /// the node, and returns its answer: the chunks that have meanwhile become uploads.
+    /// the node, without the [`outdated`] chunks. It returns these, and those that have meanwhile become uploads.
     ///
     /// # Errors
     /// If `delete` fails.
     pub fn finish<E>(
         mut self,
         kept: impl IntoIterator<Item = Vec<Candidate<A>>>,
-        mut delete: impl FnMut(Vec<A>) -> Result<Vec<A>, E>,
+        mut delete: impl FnMut(&[Candidate<A>]) -> Result<Vec<A>, E>,
     ) -> Result<Vec<A>, E> {
         let mut kept = kept.into_iter();
         let mut evicted = BTreeSet::new();
@@ -82,16 +82,15 @@ impl<A: Copy + Ord> Eviction<A> {
                 continue;
             }
             batch.sort_unstable();
-            let confirmed = Vec::from_iter(batch.iter().map(|candidate| candidate.address));
-            evicted.extend(confirmed.iter().copied());
-            for uploaded in delete(confirmed)? {
-                evicted.remove(&uploaded);
+            evicted.extend(batch.iter().map(|candidate| candidate.address));
+            for skipped in delete(&batch)? {
+                evicted.remove(&skipped);
             }
             has_asked = true;
         }
         if !has_asked {
             // Even an eviction that deletes nothing lets the node pull again what it lacks.
-            delete(Vec::new())?;
+            delete(&[])?;
         }
         self.held.retain(|address| !evicted.contains(address));
         Ok(self.held)
@@ -106,6 +105,25 @@ pub fn keeps<S: Space>(storage: &impl Storage<S>, candidate: &Candidate<S::Addre
     }
     let version = Version::read(storage, &candidate.address);
     matches!(version, Ok(Some(version)) if version.fingerprint() == candidate.fingerprint)
+}
+
+/// Returns the confirmed chunks of which the node now holds another version, in their order. No peer has confirmed that
+/// one, so they must stay. No other step may come between this call and the deletion of the rest.
+///
+/// # Errors
+/// If the storage fails.
+pub fn outdated<S: Space>(
+    storage: &impl Storage<S>,
+    confirmed: &[Candidate<S::Address>],
+) -> Result<Vec<S::Address>, StoreError> {
+    let mut outdated = Vec::new();
+    for candidate in confirmed {
+        let version = Version::read(storage, &candidate.address)?;
+        if version.is_some_and(|version| version.fingerprint() != candidate.fingerprint) {
+            outdated.push(candidate.address);
+        }
+    }
+    Ok(outdated)
 }
 
 #[cfg(test)]
@@ -128,7 +146,8 @@ mod tests {
             log.borrow_mut().push("wait".to_owned());
             batch.iter().map(candidate).collect()
         });
-        let Ok(skipped) = Eviction { held, candidates }.finish(kept, |addresses| {
+        let Ok(skipped) = Eviction { held, candidates }.finish(kept, |confirmed| {
+            let addresses = Vec::from_iter(confirmed.iter().map(|candidate| candidate.address));
             log.borrow_mut().push(format!("delete {addresses:?}"));
             Ok::<_, Infallible>(Vec::new())
         });

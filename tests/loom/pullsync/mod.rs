@@ -1,4 +1,4 @@
-//! Tests the pullsync shell under loom: the registry on one key, the seals of one set, and closing the node.
+//! Tests the pullsync shell under loom: the registry on one key, the seals of one set, evictions, and closing the node.
 
 use concord_pullsync::message::Protocol;
 pub use concord_pullsync::*;
@@ -9,6 +9,7 @@ pub use concord_pullsync::*;
 pub mod shell;
 
 mod closing;
+mod evictions;
 mod registry;
 mod seals;
 mod waits;

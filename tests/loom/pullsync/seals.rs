@@ -1,9 +1,10 @@
 //! The interval set that the two workers of a bin share (spec 9.4, 9.5).
 
-use crate::explore::both_ways;
+use crate::explore::{both_ways, fails};
 use crate::small_streams::{
     BIN, SmallDriver, SmallReader, SmallShell, SmallSpace, SmallWriter, connect, give, node,
 };
+use crate::sync::{Mutex, lock};
 use crate::tasks::finish;
 
 use super::message::{Failure, Protocol};
@@ -88,8 +89,11 @@ fn sealed(shell: &SmallShell) -> Option<Vec<(u64, u64)>> {
     })
 }
 
+/// Passes an offer to the shell. Both workers get the same flag.
+type Receive = fn(&Mutex<bool>, &mut SmallReader, Message<SmallSpace>);
+
 /// Lets both workers seal concurrently. Returns whether the live worker was first.
-fn hist_and_live() -> bool {
+fn hist_and_live(receive: Receive) -> bool {
     let Pulling {
         shell,
         mut driver,
@@ -97,16 +101,37 @@ fn hist_and_live() -> bool {
         mut live,
     } = pulling();
     let topmost = CURSOR + 5;
-    let first = routine(&shell, move |_| give(&mut hist.0, empty(CURSOR)));
-    give(&mut live.0, empty(topmost)).expect("nobody stops it");
-    joined(first).expect("nobody stops it");
+    let flag = Arc::new(Mutex::new(false));
+    let shared = Arc::clone(&flag);
+    let first = routine(&shell, move |_| {
+        receive(&shared, &mut hist.0, empty(CURSOR))
+    });
+    receive(&flag, &mut live.0, empty(topmost));
+    joined(first);
     assert_eq!(sealed(&shell), Some(vec![(1, topmost)]), "lost");
     exchanged(&mut driver) == Ok(topmost)
 }
 
 #[test]
 fn concurrent_seals_of_both_workers_are_kept() {
-    both_ways("pullsync: seal, seal", 7, None, hist_and_live);
+    both_ways("pullsync: seal, seal", 7, None, || {
+        hist_and_live(|_, reader, offer| give(reader, offer).expect("nobody stops it"))
+    });
+}
+
+/// This driver drops an offer that arrives while the other worker is sealing.
+#[test]
+fn lost_seal_is_found() {
+    let message = fails(|| {
+        hist_and_live(|is_busy, reader, offer| {
+            let was_busy = std::mem::replace(&mut *lock(is_busy), true);
+            if !was_busy {
+                give(reader, offer).expect("nobody stops it");
+                *lock(is_busy) = false;
+            }
+        })
+    });
+    assert!(message.contains("lost"), "{message}");
 }
 
 /// Seals a range while all sets are deleted. Returns whether the seal came first.
@@ -122,7 +147,7 @@ fn seal_and_reset() -> bool {
         let given = give(&mut hist.0, empty(CURSOR));
         (given.is_ok(), finish(hist.1.action()).0)
     });
-    shell.evict(vec![]).expect("the storage does not fail");
+    shell.evict(&[]).expect("the storage does not fail");
     let (_, last) = joined(sealing);
     assert_eq!(sealed(&shell), None, "it vouches for what was evicted");
     last == Some(Action::Finish)

@@ -31,6 +31,7 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("republish", 150),
     ("delete", 60),
     ("evict", 50),
+    ("end_eviction", 300),
     ("depth", 40),
     ("close", 10),
     ("reopen", 150),
@@ -61,6 +62,9 @@ pub(super) enum Action {
     Call(u8, Call),
     Restart(u8, Restart),
     Reopen(u8),
+    /// The end of an outage.
+    Resume(u8),
+    EndEviction(u8),
     Idle(u8),
     Retry(u8),
     /// A retry before the network is silent, which fairness does not require.
@@ -108,9 +112,8 @@ pub(super) enum Call {
     /// The deletion of a chunk, followed by the upload of its first version.
     Revert(Pick),
     Delete(Pick),
+    /// The first step of an eviction, in which the peers answer.
     Evict,
-    /// An eviction of a chunk that a client uploads while the node waits for its peers.
-    EvictUploaded,
     Depth(u8),
     Close,
     Damage(Pick, Damage),
@@ -152,6 +155,8 @@ pub(super) enum Damage {
 pub(super) enum Restart {
     Clean,
     Kill,
+    /// A crash after which the node stays down.
+    Outage,
     PowerLoss,
     Often,
     AcceptBatch,
@@ -288,7 +293,7 @@ impl Action {
                     "bad_record"
                 }
                 Call::Delete(_) => "delete",
-                Call::Evict | Call::EvictUploaded => "evict",
+                Call::Evict => "evict",
                 Call::Depth(_) => "depth",
                 Call::Close => "close",
                 Call::Snapshot | Call::Mistake => "backup",
@@ -297,11 +302,12 @@ impl Action {
             Action::Restart(_, Restart::Restore) => "restore",
             Action::Restart(_, Restart::LoseStore) => "lose_store",
             Action::Restart(_, Restart::Rebuild | Restart::Salvage(_)) => "salvage",
-            Action::Restart(_, Restart::Kill) => "crash",
+            Action::Restart(_, Restart::Kill | Restart::Outage) => "crash",
             Action::Restart(_, Restart::PowerLoss) => "power_loss",
             Action::Restart(..) => "restart",
             Action::Focus(_) => "focus",
-            Action::Reopen(_) => "reopen",
+            Action::Reopen(_) | Action::Resume(_) => "reopen",
+            Action::EndEviction(_) => "end_eviction",
             Action::Idle(_) => "idle",
             Action::Retry(_) => "retry",
             Action::EarlyRetry(_) => "early_retry",
@@ -331,6 +337,8 @@ impl Action {
             Call(node, _)
             | Restart(node, _)
             | Reopen(node)
+            | Resume(node)
+            | EndEviction(node)
             | Idle(node)
             | Retry(node)
             | EarlyRetry(node)
@@ -367,6 +375,8 @@ impl Display for Action {
             Action::Call(_, call) => write!(f, "{node} {call}"),
             Action::Restart(_, restart) => write!(f, "{node} {restart}"),
             Action::Reopen(_) => write!(f, "{node} ends its shutdown, and restarts"),
+            Action::Resume(_) => write!(f, "{node} starts again"),
+            Action::EndEviction(_) => write!(f, "{node} evicts the confirmed chunks"),
             Action::Idle(_) => write!(f, "an idle timer of {node} fires"),
             Action::Retry(_) | Action::EarlyRetry(_) => write!(f, "{node} retries"),
             Action::Expire(_) => write!(f, "an exchange of {node} times out"),
@@ -427,10 +437,9 @@ impl Display for Call {
                 word(pick)
             ),
             Call::Delete(pick) => write!(f, "deletes its {} chunk", word(pick)),
-            Call::Evict => write!(f, "evicts its oldest, middle and newest chunks"),
-            Call::EvictUploaded => write!(
+            Call::Evict => write!(
                 f,
-                "evicts its newest chunk, which is uploaded to it meanwhile"
+                "asks whether it may evict its oldest, middle and newest chunks"
             ),
             Call::Depth(depth) => write!(f, "sets its depth to {depth}"),
             Call::Close => write!(f, "begins to shut down"),
@@ -452,6 +461,7 @@ impl Display for Restart {
         f.write_str(match self {
             Restart::Clean => "shuts down and restarts",
             Restart::Kill => "crashes and restarts",
+            Restart::Outage => "crashes",
             Restart::PowerLoss => "crashes, and restarts without its unsynced writes",
             Restart::Often => return write!(f, "restarts {} times", Restart::OFTEN),
             Restart::AcceptBatch => "restarts, and accepts the foreign batch",

@@ -39,8 +39,6 @@ const CALLS_ON_CHUNKS: &[Call] = &[
     Call::Delete(Pick::Oldest),
     Call::Delete(Pick::Middle),
     Call::Delete(Pick::Newest),
-    Call::Evict,
-    Call::EvictUploaded,
     Call::Damage(Pick::Middle, Damage::Corrupt),
     Call::Damage(Pick::Middle, Damage::Missing),
     Call::Damage(Pick::Newest, Damage::Missing),
@@ -67,6 +65,8 @@ impl Cluster {
         }
         self.list_connections(actions);
         self.list_notices(actions);
+        self.list_evictions(actions);
+        self.list_resumptions(actions);
         self.list_timers(actions);
         self.list_interruptions(actions);
         let foci = self.nodes().map(Focus::Node).chain([Focus::Environment]);
@@ -119,6 +119,9 @@ impl Cluster {
     pub(super) fn list_events(&self, node: u8, actions: &mut Vec<Action>) {
         use Restart::*;
         let host = self.host(node);
+        if host.is_down {
+            return actions.push(Action::Restart(node, LoseStore));
+        }
         let contents = &host.store.contents;
         let call = |call: &Call| Action::Call(node, *call);
         actions.extend(CALLS.iter().map(call));
@@ -132,10 +135,16 @@ impl Cluster {
                 .map(|depth| call(&Call::Depth(depth))),
         );
         actions.extend(
-            [Clean, Kill, PowerLoss, Often, Backup, LoseStore, Rebuild]
-                .map(|restart| Action::Restart(node, restart)),
+            [
+                Clean, Kill, Outage, PowerLoss, Often, Backup, LoseStore, Rebuild,
+            ]
+            .map(|restart| Action::Restart(node, restart)),
         );
         let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
+        list(
+            call(&Call::Evict),
+            !contents.chunks.is_empty() && host.eviction.is_none(),
+        );
         list(call(&Call::Mend), host.store.damage.is_some());
         list(Action::Restart(node, Restore), host.backup.is_some());
         list(
@@ -191,7 +200,8 @@ impl Cluster {
         }
         for (from, to) in self.pairs() {
             let link = self.link(from, to);
-            let can_connect = link.is_reachable && !link.is_connected;
+            let are_up = !self.host(from).is_down && !self.host(to).is_down;
+            let can_connect = are_up && link.is_reachable && !link.is_connected;
             list(Action::Connect(from, to), can_connect && from < to);
             list(Action::Dial(from, to), can_connect);
             list(
@@ -199,6 +209,18 @@ impl Cluster {
                 link.is_connected && !link.is_identified,
             );
         }
+    }
+
+    pub(super) fn list_evictions(&self, actions: &mut Vec<Action>) {
+        let evicting = self
+            .nodes()
+            .filter(|node| self.host(*node).eviction.is_some());
+        actions.extend(evicting.map(Action::EndEviction));
+    }
+
+    pub(super) fn list_resumptions(&self, actions: &mut Vec<Action>) {
+        let down = self.nodes().filter(|node| self.host(*node).is_down);
+        actions.extend(down.map(Action::Resume));
     }
 
     pub(super) fn list_notices(&self, actions: &mut Vec<Action>) {

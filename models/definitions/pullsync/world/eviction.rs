@@ -1,88 +1,108 @@
 //! An eviction with the answers of a node's peers, and its checks (spec 3.5).
 
-use concord_systems::pullsync::eviction::{Eviction, keeps};
+use concord_systems::pullsync::eviction::{Candidate, Eviction, keeps, outdated};
 use concord_systems::pullsync::process::Input;
-use concord_systems::pullsync::{Chunk, Mode};
 
 use super::Cluster;
 use super::properties::{LAST_COPY_KEPT, UPLOADS_NOT_EVICTED};
-use super::space::Names;
 use super::store::Access;
 use super::tables::Contents;
 use crate::world::{Violation, Witnessed, require};
 
+/// An eviction whose peers have answered, and that has yet to delete anything.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Answered {
+    eviction: Eviction<u8>,
+    confirmed: Vec<Candidate<u8>>,
+    /// The requested chunks that the node held.
+    held: Vec<u8>,
+    /// The address and the payload of each of those that a connected peer held as an upload.
+    uploads: Vec<(u8, u8)>,
+}
+
 impl Cluster {
-    /// Evicts those of the chunks that a connected peer confirms. A client uploads `uploads` before the peers answer.
-    pub(super) fn evict(
-        &mut self,
-        node: u8,
-        addresses: &[u8],
-        uploads: Vec<Chunk<Names>>,
-        witnessed: &mut Witnessed,
-    ) -> Result<(), Violation> {
+    /// Asks the connected peers which of the chunks they keep.
+    pub(super) fn begin_eviction(&mut self, node: u8, addresses: &[u8]) {
         let store = &mut self.host_mut(node).store;
         let eviction = Eviction::new(&Access::new(store, &mut Vec::new()), addresses);
         let eviction = eviction.expect("no fault is injected");
-        if !uploads.is_empty() {
-            let upload = Input::Put {
-                mode: Mode::Upload,
-                chunks: uploads,
-            };
-            self.input(node, upload, witnessed)?;
-        }
-        let mut kept = Vec::new();
-        for peer in self.connected_peers(node) {
-            let mut store = self.host(peer).store.clone();
+        let mut held = addresses.to_vec();
+        held.retain(|address| store.read(*address).is_some());
+        let mut confirmed = Vec::new();
+        let mut uploads = Vec::new();
+        for peer in self
+            .nodes()
+            .filter(|peer| self.link(node, *peer).is_connected)
+        {
+            let host = self.host(peer);
+            let contents = &host.store.contents;
+            for chunk in held.iter().filter_map(|address| contents.chunk(*address)) {
+                // A rebuilt store cannot always know whether a returning chunk was an upload.
+                if host.was_replaced || contents.history.uploads.contains(&chunk.address) {
+                    uploads.push((chunk.address, chunk.data));
+                }
+            }
+            let mut store = host.store.clone();
             let mut faults = Vec::new();
             let access = Access::new(&mut store, &mut faults);
-            kept.extend(
-                eviction
-                    .candidates()
-                    .filter(|candidate| keeps(&access, candidate)),
-            );
+            confirmed.extend(eviction.candidates().filter(|it| keeps(&access, it)));
         }
+        self.host_mut(node).eviction = Some(Answered {
+            eviction,
+            confirmed,
+            held,
+            uploads,
+        });
+    }
+
+    /// Deletes the confirmed chunks.
+    pub(super) fn end_eviction(
+        &mut self,
+        node: u8,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        let host = self.host_mut(node);
+        let answered = host.eviction.take().expect("an eviction runs");
+        let before = host.store.clone();
         // An error without a violation means that the store has failed.
-        let skipped = eviction.finish([kept], |addresses| {
-            self.check_copies(node, &addresses).map_err(Some)?;
+        let skipped = answered.eviction.finish([answered.confirmed], |confirmed| {
+            let store = &mut self.host_mut(node).store;
+            let outdated = outdated(&Access::new(store, &mut Vec::new()), confirmed);
+            let outdated = outdated.expect("no fault is injected");
+            let mut addresses = Vec::from_iter(confirmed.iter().map(|it| it.address));
+            addresses.retain(|address| !outdated.contains(address));
+            witnessed.record("outdated_chunk_kept", !outdated.is_empty());
             witnessed.record("confirmed_chunk_evicted", !addresses.is_empty());
             let answer = self.ask(node, Input::Evict { addresses }, witnessed);
-            answer.map_err(Some)?.ok_or(None)
+            let uploads = answer.map_err(Some)?.ok_or(None)?;
+            Ok::<_, Option<Violation>>([outdated, uploads].concat())
         });
-        let skipped = match skipped {
-            Ok(skipped) => skipped,
-            Err(violation) => return violation.map_or(Ok(()), Err),
-        };
-        let store = &self.host(node).store;
-        let mut staying = addresses.to_vec();
-        staying.retain(|address| store.read(*address).is_some());
-        require!(
-            LAST_COPY_KEPT,
-            skipped == staying,
-            "the eviction lists {skipped:?} as skipped, but {staying:?} stay"
-        );
-        Ok(())
-    }
-
-    fn connected_peers(&self, node: u8) -> impl Iterator<Item = u8> {
-        let nodes = self.nodes();
-        nodes.filter(move |peer| self.link(node, *peer).is_connected)
-    }
-
-    /// Checks that a connected peer has uploaded each of the chunks that a node is about to evict.
-    fn check_copies(&self, node: u8, addresses: &[u8]) -> Result<(), Violation> {
-        for address in addresses {
-            let own = self.host(node).store.contents.chunk(*address);
-            let is_kept = |peer: u8| {
-                let host = self.host(peer);
-                let contents = &host.store.contents;
-                // A rebuilt store cannot always know whether a returning chunk was an upload.
-                let may_be_upload = host.was_replaced || contents.history.uploads.contains(address);
-                may_be_upload && contents.chunk(*address).map(|it| it.data) == own.map(|it| it.data)
-            };
+        if let Err(Some(violation)) = skipped {
+            return Err(violation);
+        }
+        // A client may have deleted some chunks during the wait, and either answer is right for those.
+        let mut staying = answered.held;
+        staying.retain(|address| before.read(*address).is_some());
+        let after = &self.host(node).store.contents;
+        for chunk in staying
+            .iter()
+            .filter_map(|address| before.contents.chunk(*address))
+        {
             require!(
                 LAST_COPY_KEPT,
-                self.connected_peers(node).any(is_kept),
-                "chunk {address} is evicted, although no peer has its payload as an upload"
+                after.chunk(chunk.address).is_some()
+                    || answered.uploads.contains(&(chunk.address, chunk.data)),
+                "chunk {} is evicted, although no peer had its payload as an upload",
+                chunk.address
+            );
+        }
+        if let Ok(mut skipped) = skipped {
+            skipped.retain(|address| before.read(*address).is_some());
+            staying.retain(|address| after.chunk(*address).is_some());
+            require!(
+                LAST_COPY_KEPT,
+                skipped == staying,
+                "the eviction lists {skipped:?} as skipped, but {staying:?} stay"
             );
         }
         Ok(())

@@ -10,7 +10,7 @@ use concord_systems::pullsync::{Chunk, Input, Mode, Node, Output, Process, Setti
 
 use super::Cluster;
 use super::action::{Call, Operation, Pick, Publication, Restart};
-use super::eviction::check_uploads_stay;
+use super::eviction::{Answered, check_uploads_stay};
 use super::exchange::is_postponement;
 use super::network::{host_of, other_end};
 use super::properties::{ONLY_VALID_STORED, REGISTRY_EXACT, UPLOADS_KEPT};
@@ -35,6 +35,9 @@ pub(super) struct Host {
     pub(super) backup: Option<Shared<Contents>>,
     pub(super) serving: Serving,
     pub(super) pulling: Pulling,
+    pub(super) eviction: Option<Answered>,
+    /// Whether the machine is down. Its next process exists already, but gets no input before it is up.
+    pub(super) is_down: bool,
     /// The number of processes so far.
     pub(super) life: u32,
     /// The configured peers, which are those that were reachable at the process's start.
@@ -105,6 +108,8 @@ impl Host {
             backup: None,
             serving: Serving::default(),
             pulling: Pulling::default(),
+            eviction: None,
+            is_down: false,
             life: 0,
             configured: Vec::new(),
             awaited: Vec::new(),
@@ -529,11 +534,8 @@ impl Cluster {
             Call::Evict => {
                 let picks = [Pick::Oldest, Pick::Middle, Pick::Newest];
                 let addresses = picks.map(|pick| host.pick(pick).address);
-                return self.evict(node, &addresses, Vec::new(), witnessed);
-            }
-            Call::EvictUploaded => {
-                let chunk = host.pick(Pick::Newest);
-                return self.evict(node, &[chunk.address], vec![chunk], witnessed);
+                self.begin_eviction(node, &addresses);
+                return Ok(());
             }
             Call::Mistake => {
                 let address = self.latest_chunk % self.chunks + 1;

@@ -71,6 +71,8 @@ struct Cluster {
     latest_epoch: u64,
     /// Whether a search notices a broken connection last, instead of first.
     notices_late: bool,
+    /// Whether a search ends an eviction last, instead of first.
+    evicts_late: bool,
     variant: Option<&'static str>,
 }
 
@@ -88,6 +90,7 @@ impl Cluster {
             latest_chunk: 0,
             latest_epoch: 0,
             notices_late: false,
+            evicts_late: false,
             variant,
         };
         for node in 0..replicas {
@@ -197,7 +200,7 @@ impl World for Cluster {
         "the shell, the multiplexer, TLS and redb are simulated: streams carry whole messages, a transaction is atomic, and damage destroys whole records",
         "a node identifies a peer in one step, and goes on after an error of its store, on which a real node exits",
         "no forged offer omits a chunk",
-        "a node starts again in the step in which it stops, and an eviction is one step",
+        "only a crash can keep a node down, and all peers answer an eviction in one step",
     ];
 
     fn kind(action: &Action) -> &'static str {
@@ -206,7 +209,11 @@ impl World for Cluster {
 
     fn fair_group(action: &Action) -> Option<u32> {
         match *action {
-            Action::Reopen(node) | Action::Idle(node) | Action::Retry(node) => Some(node.into()),
+            Action::Reopen(node)
+            | Action::Resume(node)
+            | Action::EndEviction(node)
+            | Action::Idle(node)
+            | Action::Retry(node) => Some(node.into()),
             Action::Settle(node, peer)
             | Action::Connect(node, peer)
             | Action::Identify(node, peer)
@@ -226,6 +233,8 @@ impl World for Cluster {
             Action::Call(node, call) => self.call(node, call, witnessed)?,
             Action::Restart(node, restart) => self.restart(node, restart)?,
             Action::Reopen(node) => self.restart(node, Restart::Clean)?,
+            Action::Resume(node) => self.host_mut(node).is_down = false,
+            Action::EndEviction(node) => self.end_eviction(node, witnessed)?,
             Action::Idle(node) => {
                 let stream = self.timer(node).expect("a timer runs");
                 self.input(node, Input::Idle { stream }, witnessed)?;
@@ -327,7 +336,8 @@ impl World for Cluster {
             Action::Deliver(..) | Action::Flush(..) | Action::Settle(..) => {
                 return Some(Mark::new(MarkKind::Message, letter(peer)).from(letter(node)));
             }
-            Action::Restart(..) | Action::Reopen(_) => MarkKind::Start,
+            Action::Restart(_, Restart::Outage) => MarkKind::Fault,
+            Action::Restart(..) | Action::Reopen(_) | Action::Resume(_) => MarkKind::Start,
             Action::Timeout(..)
             | Action::Stall(..)
             | Action::Disconnect(..)

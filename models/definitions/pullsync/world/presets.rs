@@ -27,6 +27,7 @@ pub fn models() -> Vec<(
     Precompiled<impl Observable<Reading = Pullsync>>,
 )> {
     let presets = [
+        evictions(),
         repairs(),
         uploaders(),
         batches(),
@@ -62,13 +63,11 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Pullsync>> {
             script.settle();
         })
         .only(
-            "only a uploads and deletes, and a node loses its disk only in its crash",
+            "only a uploads and deletes, and a node loses its disk only while it is down",
             |cluster, action| match *action {
-                Restarts(node, Restart::LoseStore) => {
-                    cluster.host(node).life > 1 && !cluster.link(A, B).is_connected
-                }
+                Restarts(node, Restart::LoseStore) => cluster.host(node).is_down,
                 At(A, Call::Upload(1) | Call::Delete(Pick::Oldest))
-                | Restarts(_, Restart::Kill) => true,
+                | Restarts(_, Restart::Outage) => true,
                 _ => false,
             },
         );
@@ -202,6 +201,28 @@ fn versions() -> Preset {
         &[VERSIONS_CONVERGE, UPLOADS_KEPT, MATCHES_STORE, IDS_UNIQUE],
     )
     .reaches("confirmed_chunk_evicted", &[LAST_COPY_KEPT, UPLOADS_NOT_EVICTED])
+}
+
+fn evictions() -> Preset {
+    Preset::new(
+        "pullsync/evictions",
+        "Checks the current core while two nodes evict one chunk, which changes between its confirmation and its deletion.",
+        &[("events", 3), ("preemptions", 0), ("replicas", 3), ("slow_evictions", 1)],
+    )
+    .full(&[("events", 4)])
+    .after("the nodes start with one chunk of a, which they have synced", |script| {
+        script.take(At(A, Call::Upload(1)));
+        script.settle();
+    })
+    .only("only b and c evict, only a and b republish, and only a crashes", |_, action| {
+        matches!(
+            action,
+            At(B | C, Call::Evict)
+                | At(A | B, Call::Republish(Pick::Newest, Publication::Newer))
+                | Restarts(A, Restart::Outage)
+        )
+    })
+    .reaches("outdated_chunk_kept", &[LAST_COPY_KEPT, UPLOADS_NOT_EVICTED])
 }
 
 fn batches() -> Preset {

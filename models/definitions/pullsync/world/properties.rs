@@ -132,7 +132,7 @@ pub(super) const UPLOADS_NOT_EVICTED: Requirement = Requirement {
 pub(super) const LAST_COPY_KEPT: Requirement = Requirement {
     name: "last_copy_kept",
     ids: "last_copy_kept",
-    statement: "An eviction deletes a chunk only while a peer holds its payload as an upload, and lists the \
+    statement: "An eviction deletes only a payload that a peer held as an upload when it answered, and lists the \
         requested chunks that stay.",
 };
 pub(super) const SLOW_PEER_ISOLATED: Requirement = Requirement {

@@ -67,6 +67,8 @@ impl Cluster {
 
         let configured = peers.len();
         host.life += 1;
+        host.eviction = None;
+        host.is_down = restart == Restart::Outage;
         host.awaited.clone_from(&peers);
         host.configured = peers;
         host.streams = Default::default();
@@ -98,7 +100,7 @@ impl Host {
             stopped.expect("no fault is injected");
         }
         match restart {
-            Clean | Kill | Often | AcceptLoss => {}
+            Clean | Kill | Outage | Often | AcceptLoss => {}
             PowerLoss => {
                 if let Some(synced) = store.synced.take() {
                     store.contents = synced;

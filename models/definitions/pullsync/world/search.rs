@@ -34,9 +34,24 @@ impl Searched for Cluster {
             default: 2,
             range: 2..=5,
         },
+        // With 1, the default order lets the nodes sync between the two steps of an eviction.
+        Size {
+            name: "slow_evictions",
+            default: 0,
+            range: 0..=1,
+        },
     ];
     const PROTOCOL: &'static [&'static str] = &[
-        "deliver", "settle", "connect", "dial", "identify", "notice", "reopen", "idle", "retry",
+        "deliver",
+        "settle",
+        "connect",
+        "dial",
+        "identify",
+        "notice",
+        "reopen",
+        "idle",
+        "retry",
+        "end_eviction",
     ];
     const CALLS: &'static [&'static str] = &[
         "upload",
@@ -62,10 +77,16 @@ impl Searched for Cluster {
         ("stalls", &["stall"]),
         ("store_errors", &["store_fault"]),
     ];
-    const RARE_WITNESSES: &'static [(&'static str, &'static str)] = &[(
-        "partial_page_stored",
-        "An exchange broke after it had accepted some chunks.",
-    )];
+    const RARE_WITNESSES: &'static [(&'static str, &'static str)] = &[
+        (
+            "partial_page_stored",
+            "An exchange broke after it had accepted some chunks.",
+        ),
+        (
+            "outdated_chunk_kept",
+            "A chunk changed after a peer had confirmed it, and was not evicted.",
+        ),
+    ];
 
     fn start(setup: &Setup) -> Vec<Self> {
         let clones: u8 = setup.size("clones");
@@ -77,6 +98,7 @@ impl Searched for Cluster {
             setup.variant,
         );
         cluster.notices_late = setup.size::<u8>("connections") > 1;
+        cluster.evicts_late = setup.size::<u8>("slow_evictions") > 0;
         if clones > 0 {
             cluster = cluster.with_clone();
         }
@@ -84,6 +106,9 @@ impl Searched for Cluster {
     }
 
     fn protocol(&self, is_coarse: bool, actions: &mut Vec<Action>) {
+        if !self.evicts_late {
+            self.list_evictions(actions);
+        }
         if !self.notices_late {
             self.list_notices(actions);
         }
@@ -100,6 +125,10 @@ impl Searched for Cluster {
         if self.notices_late {
             self.list_notices(actions);
         }
+        if self.evicts_late {
+            self.list_evictions(actions);
+        }
+        self.list_resumptions(actions);
     }
 
     fn disturbances(&self, actions: &mut Vec<Action>) {

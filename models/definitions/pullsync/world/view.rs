@@ -6,6 +6,10 @@ use crate::view::{Event, Events, Pullsync, Reader};
 
 pub(super) fn read(cluster: &Cluster, nodes: &mut Reader<'_, Pullsync>) {
     for (node, host) in cluster.hosts.iter().enumerate() {
+        if host.is_down {
+            nodes.node(node, None);
+            continue;
+        }
         let contents = &host.store.contents;
         let mut reading = Pullsync::default();
         for chunk in &contents.chunks {
@@ -41,7 +45,8 @@ pub(super) fn events(action: Action, events: &mut Events) {
             events.elsewhere(Event::NetworkFault);
         }
         Focus(_) | Idle(_) | Retry(_) | EarlyRetry(_) | Deliver(..) | Flush(..) | Settle(..)
-        | Connect(..) | Dial(..) | Identify(..) | Notice(..) | Join(..) => {}
+        | Connect(..) | Dial(..) | Identify(..) | Notice(..) | Join(..) | Resume(_)
+        | EndEviction(_) => {}
     }
 }
 
@@ -50,7 +55,7 @@ fn call_events(node: usize, call: Call, events: &mut Events) {
     match call {
         Upload(_) | UploadForeign | UploadInvalid | UploadZero | UploadPaidTwice | PutLatest(_)
         | Restamp(_) | Republish(..) => events.at(node, Event::Upload),
-        Revert(_) | Mistake | EvictUploaded => {
+        Revert(_) | Mistake => {
             events.at(node, Event::Upload);
             events.at(node, Event::Delete);
         }
@@ -65,7 +70,7 @@ fn restart_event(restart: Restart) -> Event {
     use Restart::*;
     match restart {
         Clean | Often | AcceptBatch | SwapBatch | Backup | AcceptLoss => Event::Shutdown,
-        Kill => Event::Crash,
+        Kill | Outage => Event::Crash,
         PowerLoss => Event::PowerFailure,
         Restore => Event::Restore,
         LoseStore => Event::DiskLoss,

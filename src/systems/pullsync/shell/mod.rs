@@ -34,6 +34,7 @@ use outbox::{Outbox, Wakers};
 pub use routines::{Driver, Member, Reader, Routines, Writer};
 
 use crate::error::StoreError;
+use crate::eviction::{Candidate, outdated};
 use crate::message::{Exchanged, Output as NodeOutput, Protocol};
 use crate::process::repair::Missing;
 use crate::process::{Connection, Input, Opening, Output, Process, Store};
@@ -166,14 +167,18 @@ impl<S: Space, D: Store<S>> Shell<S, D> {
         }
     }
 
-    /// Deletes synced chunks and all interval sets, so that the chunks can be pulled again (spec 9.5). Skips
-    /// uploads, and returns their addresses. Pass only [confirmed](crate::eviction) chunks, or a last copy may go.
+    /// Deletes the chunks that peers have [confirmed](crate::eviction) and all interval sets, so that the chunks can be
+    /// pulled again (spec 9.5). Skips those that have since changed or become uploads, and returns their addresses.
     ///
     /// # Errors
     /// If the storage fails, or the node has ended.
-    pub fn evict(&self, addresses: Vec<S::Address>) -> Result<Vec<S::Address>, Undone> {
-        match self.0.ask(Input::Evict { addresses })? {
-            Some(NodeOutput::Evicted(evicted)) => Ok(evicted?),
+    pub fn evict(&self, confirmed: &[Candidate<S::Address>]) -> Result<Vec<S::Address>, Undone> {
+        let core = self.0.joinable()?;
+        let outdated = outdated(&core.storage, confirmed)?;
+        let mut addresses = Vec::from_iter(confirmed.iter().map(|candidate| candidate.address));
+        addresses.retain(|address| !outdated.contains(address));
+        match self.0.step(core, Input::Evict { addresses }) {
+            Some(NodeOutput::Evicted(uploads)) => Ok([outdated, uploads?].concat()),
             _ => Err(Refused.into()),
         }
     }
