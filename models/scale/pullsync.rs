@@ -342,3 +342,70 @@ impl Driver for Pullsync {
         chunks.chain(sets).sum()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use concord_systems::pullsync::Message;
+    use rand::SeedableRng as _;
+
+    use super::*;
+    use crate::network::Event;
+    use crate::scenario::Scenario;
+
+    /// Uploads a chunk to the first of two replicas, and returns which of them agree after a minute. `alter` sees each
+    /// message on its way.
+    fn agreement(alter: fn(&mut Message<Real>)) -> [bool; 2] {
+        let scenario = Scenario {
+            replicas: 2,
+            seed: 1,
+            operations: 1,
+            loss: 0.0,
+            churn: 0.0,
+            partitions: 0,
+        };
+        let mut rng = ChaCha8Rng::seed_from_u64(scenario.seed);
+        let mut driver = Pullsync::new(scenario.replicas, &mut rng);
+        let mut net = Network::new(&scenario, rng);
+        for at in 0..scenario.replicas {
+            net.hosts[at].is_up = true;
+            driver.start(at, &mut net);
+        }
+        assert!(driver.operate(0, &mut net));
+        while let Some((..60_000, event)) = net.advance() {
+            match event {
+                Event::Packet {
+                    from,
+                    to,
+                    mut packet,
+                } => {
+                    for input in &mut packet.inputs {
+                        if let Input::Message { message, .. } = input {
+                            alter(message);
+                        }
+                    }
+                    driver.receive(from, to, packet, &mut net);
+                }
+                Event::Timer { at, timer, .. } => driver.fire(at, timer, &mut net),
+                _ => {}
+            }
+        }
+        [0, 1].map(|at| driver.agrees(at))
+    }
+
+    #[test]
+    fn replica_that_seals_a_page_without_its_chunks_disagrees() {
+        assert_eq!(agreement(|_| {}), [true, true]);
+        let omit_chunks = |message: &mut Message<Real>| {
+            if let Message::Offer {
+                hashes,
+                fingerprints,
+                ..
+            } = message
+            {
+                hashes.clear();
+                fingerprints.clear();
+            }
+        };
+        assert_eq!(agreement(omit_chunks), [true, false]);
+    }
+}
