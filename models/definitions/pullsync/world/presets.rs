@@ -27,13 +27,13 @@ pub fn models() -> Vec<(
     Precompiled<impl Observable<Reading = Pullsync>>,
 )> {
     let presets = [
-        evictions(),
         repairs(),
         uploaders(),
         batches(),
         damage(),
         reconnects(),
         cancels(),
+        evictions(),
         rebuilds(),
         races(),
         versions(),
@@ -207,7 +207,7 @@ fn evictions() -> Preset {
     Preset::new(
         "pullsync/evictions",
         "Checks the current core while two nodes evict one chunk, which changes between its confirmation and its deletion.",
-        &[("events", 3), ("preemptions", 0), ("replicas", 3), ("slow_evictions", 1)],
+        &[("events", 3), ("preemptions", 0), ("replicas", 3), ("eviction_phases", 2)],
     )
     .full(&[("events", 4)])
     .after("the nodes start with one chunk of a, which they have synced", |script| {

@@ -24,6 +24,12 @@ impl Searched for Cluster {
             default: 1,
             range: 1..=2,
         },
+        // With 2, the default order lets the nodes sync between an eviction's answers and its deletion.
+        Size {
+            name: "eviction_phases",
+            default: 1,
+            range: 1..=2,
+        },
         Size {
             name: "max_page",
             default: 2,
@@ -33,12 +39,6 @@ impl Searched for Cluster {
             name: "replicas",
             default: 2,
             range: 2..=5,
-        },
-        // With 1, the default order lets the nodes sync between the two steps of an eviction.
-        Size {
-            name: "slow_evictions",
-            default: 0,
-            range: 0..=1,
         },
     ];
     const PROTOCOL: &'static [&'static str] = &[
@@ -98,7 +98,7 @@ impl Searched for Cluster {
             setup.variant,
         );
         cluster.notices_late = setup.size::<u8>("connections") > 1;
-        cluster.evicts_late = setup.size::<u8>("slow_evictions") > 0;
+        cluster.evicts_late = setup.size::<u8>("eviction_phases") > 1;
         if clones > 0 {
             cluster = cluster.with_clone();
         }
