@@ -1,8 +1,9 @@
-//! Hand-written traces that test the result of each operation (spec 11).
+//! Hand-written and random traces that test the result of each operation (spec 11).
 
 mod codecs;
 mod forms;
 mod nodes;
+mod random;
 
 use std::io::Cursor;
 
