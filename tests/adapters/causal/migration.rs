@@ -109,7 +109,18 @@ fn migration_changes_no_file_and_keeps_what_the_release_read() {
 
 #[test]
 fn migration_survives_every_crash() {
-    for (group, name) in [("format2", "b"), ("format2", "a")] {
+    assert_survive_every_crash([("format2", "b"), ("format2", "a")]);
+}
+
+#[test]
+#[ignore = "long"]
+fn migration_of_format_1_survives_every_crash() {
+    assert_survive_every_crash([("format1-stopped", "a"), ("format1-killed", "b")]);
+}
+
+/// Crashes the migration of each member of a saved group at every operation, and after every byte that it writes.
+fn assert_survive_every_crash(members: [(&str, &str); 2]) {
+    for (group, name) in members {
         let old = saved(group, name);
         let migrated = old.after(Loss::Process);
         let expected = store(&migrated, name);
