@@ -86,7 +86,7 @@ impl Display for Causal {
         if !self.waiting.is_empty() {
             write!(f, ", waiting {}", ids(&self.waiting))?;
         }
-        Ok(())
+        write!(f, ", elements {}", braced(&self.elements))
     }
 }
 
