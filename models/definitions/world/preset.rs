@@ -255,6 +255,18 @@ impl<W: Searched> Script<'_, W> {
         }
     }
 
+    /// Takes an action that the state may not allow.
+    ///
+    /// # Panics
+    /// If it is not enabled, because the search would start from another state than its restriction says.
+    pub(crate) fn take_checked(&mut self, action: W::Action, is_enabled: bool) {
+        assert!(
+            is_enabled || self.state.has_ended(),
+            "the script that precedes the search cannot take the step: {action}"
+        );
+        self.take(action);
+    }
+
     /// Runs the protocol in its default order until the system is quiet.
     pub(crate) fn settle(&mut self) {
         // If the exchange is endless, the search goes on with it and reports that.

@@ -13,22 +13,21 @@ use crate::cluster::{Cause, Effect, Event, Host, Seen, letter};
 use crate::predicates::writes;
 use crate::violation::{braced, flag, violates};
 
-use super::protocol::{Applies, Call, Causal, Durable, Packet, Tick};
-use crate::causal::display::{self, Id};
-use crate::causal::records::{self, decoded};
+use super::display::{self, Id};
+use super::protocol::{Call, Causal, Durable, Packet, Tick};
 use crate::causal::{oracle, text};
 
 /// The history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-pub struct History {
+pub(super) struct History {
     /// The messages that each node has durably delivered or submitted.
-    pub delivered: Vec<SortedSet<Id>>,
+    pub(super) delivered: Vec<SortedSet<Id>>,
     /// Every message that any node delivered or submitted.
-    pub messages: SortedMap<Id, Arc<Message>>,
+    pub(super) messages: SortedMap<Id, Arc<Message>>,
     /// The bytes of each message when it was first sent.
     wires: FlatMap<Id, Bytes>,
     /// The messages that must not be lost: their submit was acknowledged, or their send log record is complete.
-    pub promised: SortedSet<Id>,
+    pub(super) promised: SortedSet<Id>,
     /// Each node's clock after the last step that it survived.
     clocks: Vec<Option<Clock>>,
     pub(super) broken: Broken,
@@ -38,21 +37,21 @@ pub struct History {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Broken {
     /// A message was delivered twice.
-    pub exactly_once: bool,
+    pub(super) exactly_once: bool,
     /// A message was delivered before its sender's previous message.
-    pub no_gap: bool,
+    pub(super) no_gap: bool,
     /// An entry of a vector clock decreased.
-    pub clock_monotone: bool,
+    pub(super) clock_monotone: bool,
     /// Two messages were sent with one sequence number, or a number was skipped.
-    pub stamp_unique: bool,
+    pub(super) stamp_unique: bool,
     /// A node applied its receive log, but left a deliverable or duplicate message in it.
-    pub log_drains: bool,
+    pub(super) log_drains: bool,
     /// A flush sent nothing to a peer with unconfirmed messages.
-    pub flush_offers_all: bool,
+    pub(super) flush_offers_all: bool,
     /// A sent message differs from the submitted one.
-    pub codec_round_trip: bool,
+    pub(super) codec_round_trip: bool,
     /// A message left the send log before every peer had stored it.
-    pub no_loss: bool,
+    pub(super) no_loss: bool,
 }
 
 impl History {
@@ -75,10 +74,16 @@ impl History {
         }
         self.note_clock(seen);
         self.note_promises(seen, settings);
-        self.note_sends(seen, protocol);
+        self.note_sends(seen, settings);
         match seen.cause {
             Cause::Event(Event::Tick(Tick::Flush(peer))) => self.note_flush(seen, *peer),
-            Cause::Event(event) if runs(protocol, event) => self.note_run(seen),
+            Cause::Event(
+                Event::Tick(Tick::Apply)
+                | Event::Deliver {
+                    message: Packet::Transfer { .. },
+                    ..
+                },
+            ) => self.note_run(seen),
             _ => {}
         }
     }
@@ -157,7 +162,7 @@ impl History {
 
     fn note_promises(&mut self, seen: &Seen<'_, Causal>, settings: &Settings) {
         for (_, record) in seen.disk.send_log.iter() {
-            if let Some(message) = decoded(settings, &record) {
+            if let Ok(message) = settings.message_of(&record) {
                 let id = (message.sender, message.seq());
                 self.promised.insert(id, ());
             }
@@ -181,7 +186,7 @@ impl History {
     }
 
     /// Checks `stamp_unique` and `codec_round_trip` on the transfers that a step sends.
-    fn note_sends(&mut self, seen: &Seen<'_, Causal>, protocol: &Causal) {
+    fn note_sends(&mut self, seen: &Seen<'_, Causal>, settings: &Settings) {
         for effect in seen.effects {
             let Effect::Send {
                 message: Packet::Transfer { wire, .. },
@@ -190,24 +195,21 @@ impl History {
             else {
                 continue;
             };
-            let settings = &protocol.settings[seen.node];
-            for record in records::of_wire(settings.profile, &wire.0) {
-                match decoded(settings, &record) {
-                    Some(message) => {
+            for record in wire.records() {
+                match settings.message_of(&record) {
+                    Ok(message) => {
                         let id = (message.sender, message.seq());
                         if let Some(said) = self.messages.get(&id) {
                             flag!(
                                 self.broken,
                                 codec_round_trip,
                                 **said != message,
-                                "`{}` was submitted, but is sent as `{}`",
-                                display::message(said),
-                                display::message(&message)
+                                "{said:?} was submitted, but is sent as {message:?}"
                             );
                         }
                         self.note_wire(id, record, settings);
                     }
-                    None => flag!(
+                    Err(_) => flag!(
                         self.broken,
                         codec_round_trip,
                         true,
@@ -275,18 +277,6 @@ impl History {
     }
 }
 
-/// Returns whether the event makes the node apply its receive log.
-fn runs(protocol: &Causal, event: &Event<Causal>) -> bool {
-    match event {
-        Event::Tick(Tick::Apply) => true,
-        Event::Deliver {
-            message: Packet::Transfer { .. },
-            ..
-        } => protocol.applies == Applies::AtOnce,
-        _ => false,
-    }
-}
-
 /// Returns whether a step may have removed a log entry or raised a cursor, which an append never does.
 pub(super) fn may_lose(cause: &Cause<Causal>, crashed: bool, effects: &[Effect<Causal>]) -> bool {
     let takes = |durable: &Durable| !matches!(durable.write, Write::Append { .. });
@@ -305,7 +295,7 @@ impl Held {
             let settings = &protocol.settings[0];
             let messages = log
                 .iter()
-                .filter_map(|(_, record)| decoded(settings, &record));
+                .filter_map(|(_, record)| settings.message_of(&record).ok());
             messages
                 .map(|message| (message.sender, message.seq()))
                 .collect()

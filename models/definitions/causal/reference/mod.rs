@@ -1,19 +1,22 @@
 //! The model that shows upstream's open defects on the reference core, `causal::replay::State`, which nodes do not run.
 
+mod calls;
+mod display;
 mod history;
 mod properties;
-pub(super) mod protocol;
+mod protocol;
 mod variants;
 
-use concord_systems::causal::replay::Profile;
+use std::sync::Arc;
 
-use super::calls::framed::{create, send_empty};
-use super::{Applies, Causal, group};
+use super::settings;
 use crate::check::{Assumption, Check};
 use crate::checker::{Checkable, claims};
 use crate::cluster::{ClientProgram, ClusterBounds, Faults, Timers};
 use crate::registry::{Budget, Precompiled};
+use calls::{create, send_empty};
 use properties::{Cluster, properties};
+use protocol::Causal;
 
 /// Returns the model `causal/framed`.
 pub fn model() -> Precompiled<impl Checkable> {
@@ -44,7 +47,10 @@ fn framed(budget: Budget) -> Check<Cluster> {
         allow_crashes(&mut bounds, 2);
         bounds.faults.duplicates = 0;
     }
-    let group = group(Profile::Framed, MEMBERS, 0);
+    let group = Causal {
+        settings: settings(MEMBERS, 0).map(Arc::new).collect(),
+        fair: true,
+    };
     let cluster = Cluster::new(group, bounds, |cluster| claims(properties(cluster)));
     declared(cluster).documented(properties)
 }
@@ -68,17 +74,14 @@ const fn allow_crashes(bounds: &mut Bounds, count: u8) {
 
 /// Returns the check of a cluster. `--bound crashes` also updates the action kinds that are declared unreachable.
 fn declared(cluster: Cluster) -> Check<Cluster> {
-    let applies = cluster.protocol.applies;
     // The log keeps every retransmission of a blocked message (spec 6.3), and a step has at most 255 effects.
     let short_logs = Assumption::always(
         "no receive log grows to 200 messages",
         |cluster: &Cluster, state| cluster.images(state).all(|it| it.receive_log.len() < 200),
     );
-    let mut check =
-        Check::precompiled(cluster).all_assume(short_logs.broken_by(&["one_way_links"]));
-    if applies == Applies::AtOnce {
-        check = check.restriction("received messages are applied at once");
-    }
+    let check = Check::precompiled(cluster)
+        .all_assume(short_logs.broken_by(&["one_way_links"]))
+        .restriction("received messages are applied at once");
     check.parameter_fn(
         "crashes",
         |cluster| cluster.bounds.faults.crashes.into(),

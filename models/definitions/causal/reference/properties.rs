@@ -5,12 +5,12 @@ use concord_systems::causal::replay::{Disk, Halt, Record, State};
 use crate::assumptions::{no_cut_link, no_disk_loss};
 use crate::checker::{Fairness, Stated};
 use crate::cluster::{self, letter};
-use crate::predicates::{Crashed, crashed, crashes_reached, fairness_if, machines, workload};
+use crate::predicates::{fairness_if, machines};
 use crate::violation::{always, always_eventually, braced, holds, unbroken};
 
+use super::display::{self, Id};
 use super::history::{backlog, is_actionable};
-use super::protocol::{Call, Causal};
-use crate::causal::display::{self, Id};
+use super::protocol::Causal;
 
 /// The cluster model of the causal protocol.
 pub(super) type Cluster = cluster::Cluster<Causal>;
@@ -24,11 +24,9 @@ const FAIR: Fairness = Fairness {
     strong: &["flush", "deliver", "apply"],
 };
 
-/// Returns the properties that apply within the cluster's bounds.
+/// Returns the properties. The crash points need no witnesses, because a check must take every kind of action.
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let fairness = fairness_if(cluster.protocol.fair, FAIR);
-    let crashes = cluster.bounds.faults.crashes > 0;
-    let has_strangers = workload(cluster).any(|call| matches!(call, Call::Stranger(_)));
     let named = [
         unbroken!(exactly_once)
             .stated(
@@ -76,16 +74,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             )
             .witness("duplicate_at_hand"),
         always!("no_poison", no_poison)
-            .stated(match has_strangers {
-                true => {
-                    "A node never halts because of a payload, malformed input, or a clock that \
-                     names a non-member."
-                }
-                false => {
-                    "A member's message never halts a node, even if its payload is not a valid \
-                     operation."
-                }
-            })
+            .stated("No message halts a node, even if its payload is not a valid operation.")
             .witness("opaque_delivered"),
         always!("convergence", convergence)
             .stated(
@@ -100,7 +89,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  disk is lost or restored.",
             )
             .assumes(no_disk_loss())
-            .witness("rest_after_work"),
+            .witness("converged_after_every_fault"),
         always_eventually!("eventual_delivery", delivered_everywhere, fairness)
             .stated(
                 "Every message that was acknowledged, or completely written to the send log, is \
@@ -124,7 +113,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 "A flush sends a transfer to a peer that has unconfirmed messages, regardless of \
                  the other peers' confirmations (spec 6.3).",
             )
-            .witness("rest_after_work"),
+            .witness("converged_after_every_fault"),
         Claim::sometimes("waited_for_another", waited_for_another)
             .stated("A received message waits for a message from a different sender."),
         Claim::sometimes("duplicate_at_hand", duplicate_at_hand)
@@ -134,39 +123,13 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         Claim::sometimes("opaque_delivered", opaque_delivered).stated(
             "A payload that is not a valid operation is delivered at a node other than its sender.",
         ),
-        Claim::sometimes("rest_after_work", rest_after_work)
-            .stated("All clients are done and the cluster is quiescent."),
         Claim::sometimes("converged_after_every_fault", converged_after_every_fault).stated(
             "All budgeted faults have occurred, all clients are done, and every node has delivered \
              every message.",
         ),
-        Claim::sometimes("crashed_idle", crashed_idle)
-            .stated("A node crashed between two operations while one of its logs was not empty.")
-            .when(crashes),
-        Claim::sometimes("torn_tail_on_disk", torn_tail_on_disk)
-            .stated("A log ends with a torn record.")
-            .when(crashes),
     ]);
-    properties.extend(crashes_reached(
-        cluster,
-        CRASHED,
-        "A node crashed at this crash point (spec 6.5) during an operation.",
-    ));
     properties
 }
-
-/// One `sometimes` property for each crash point within a step.
-const CRASHED: &[Crashed<Causal>] = crashed!(
-    "",
-    "send_torn",
-    "send_after_log",
-    "send_after_state",
-    "receive_torn",
-    "receive_after_log",
-    "apply_before_state",
-    "apply_after_state",
-    "ack_before_truncate",
-);
 
 /// Returns the state record of each running node.
 fn records(state: &GlobalState) -> impl Iterator<Item = (usize, &Record)> {
@@ -326,25 +289,9 @@ fn opaque_delivered(_: &Cluster, state: &GlobalState) -> bool {
     })
 }
 
-fn rest_after_work(cluster: &Cluster, state: &GlobalState) -> bool {
-    at_rest(cluster, state) && !state.ghost().messages.is_empty()
-}
-
 fn converged_after_every_fault(cluster: &Cluster, state: &GlobalState) -> bool {
     cluster.spent(state) == cluster.bounds.faults
-        && rest_after_work(cluster, state)
+        && at_rest(cluster, state)
+        && !state.ghost().messages.is_empty()
         && delivered_everywhere(cluster, state)
-}
-
-fn crashed_idle(cluster: &Cluster, state: &GlobalState) -> bool {
-    let points = cluster.declared_crash_points();
-    let stopped = state.hosts.iter().filter(|host| host.machine.is_none());
-    let mut stopped = stopped.map(|host| host.durable(&cluster.protocol));
-    !points.iter().any(|point| cluster.struck(state, point))
-        && stopped.any(|disk| !disk.send_log.is_empty() || !disk.receive_log.is_empty())
-}
-
-fn torn_tail_on_disk(cluster: &Cluster, state: &GlobalState) -> bool {
-    disks(cluster, state)
-        .any(|disk| !disk.send_log.tail().is_empty() || !disk.receive_log.tail().is_empty())
 }

@@ -17,49 +17,49 @@ use crate::readable;
 use crate::rounds::Rounds;
 
 use super::history::{self, History};
-use crate::causal::{calls, display, text};
+use super::{calls, display};
+use crate::causal::text;
 
 type Effects = Vec<Effect<Causal>>;
 
 /// The causal core as a protocol of the cluster model.
+///
+/// A node applies messages in the step that stores and confirms them, or in a separate action after recovery. A crash
+/// can still occur between storing and applying.
 #[derive(Clone, Debug)]
-pub struct Causal {
+pub(super) struct Causal {
     /// Each node's fixed settings.
-    pub settings: Vec<Arc<Settings>>,
-    /// When nodes apply received messages.
-    pub applies: Applies,
+    pub(super) settings: Vec<Arc<Settings>>,
     /// Whether liveness properties assume fairness.
-    pub fair: bool,
-}
-
-/// When nodes apply received messages.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Applies {
-    /// Nodes apply received messages in a separate action, at any time.
-    Anytime,
-    /// Nodes apply messages in the step that stores and confirms them, or in a separate action after recovery. A crash
-    /// can still occur between storing and applying.
-    AtOnce,
+    pub(super) fair: bool,
 }
 
 /// A client's call to its node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Call {
-    /// Submits an operation or a raw payload for broadcast.
-    Submit(Request),
+pub(super) enum Call {
+    /// Submits an operation or a raw payload for broadcast. It is shared, because each clone of an action would
+    /// otherwise inline that of every request.
+    Submit(Arc<Request>),
     /// A non-member sends these bytes to the node's port.
     Stranger(Wire),
 }
 
 /// Bytes on the network, serialized as hex.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Wire(pub Bytes);
+pub(super) struct Wire(pub(super) Bytes);
+
+impl Wire {
+    /// Splits a transfer into its records. A malformed transfer has none.
+    pub(super) fn records(&self) -> Vec<Bytes> {
+        framed::unframe(&self.0).unwrap_or_default()
+    }
+}
 
 /// A message between two nodes. A confirmation names its transfer, which a real connection identifies implicitly.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Packet {
+pub(super) enum Packet {
     /// A transfer of the sender's unconfirmed messages (spec 6.3).
     Transfer {
         /// The sequence number of the transfer's last message.
@@ -76,7 +76,7 @@ pub enum Packet {
 /// A step that a node takes without input.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Tick {
+pub(super) enum Tick {
     /// Sends a peer the messages that it has not confirmed.
     Flush(Node),
     /// Delivers all deliverable messages.
@@ -85,10 +85,10 @@ pub enum Tick {
 
 /// A write of the core, labeled with the crash point that follows it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub struct Durable {
-    pub write: replay::Write,
+pub(super) struct Durable {
+    pub(super) write: replay::Write,
     /// The crash point after the write (spec 6.5).
-    point: Point,
+    point: &'static str,
 }
 
 /// The operation that a write belongs to.
@@ -103,66 +103,33 @@ enum During {
 }
 
 /// The crash points within a step, named as in spec 6.5. Its point `idle` is a crash between steps.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-enum Point {
-    SendTorn,
-    SendAfterLog,
-    SendAfterState,
-    ReceiveTorn,
-    ReceiveAfterLog,
-    ApplyBeforeState,
-    ApplyAfterState,
-    AckBeforeTruncate,
-    AckAfterTruncate,
-    InRecovery,
-    Faulty,
-}
+const POINTS: [&str; 11] = [
+    "crash_send_torn",
+    "crash_send_after_log",
+    "crash_send_after_state",
+    "crash_receive_torn",
+    "crash_receive_after_log",
+    "crash_apply_before_state",
+    "crash_apply_after_state",
+    "crash_ack_before_truncate",
+    "crash_ack_after_truncate",
+    "crash_in_recovery",
+    "crash_between_faulty_writes",
+];
 
-impl Point {
-    const ALL: [Self; 11] = [
-        Self::SendTorn,
-        Self::SendAfterLog,
-        Self::SendAfterState,
-        Self::ReceiveTorn,
-        Self::ReceiveAfterLog,
-        Self::ApplyBeforeState,
-        Self::ApplyAfterState,
-        Self::AckBeforeTruncate,
-        Self::AckAfterTruncate,
-        Self::InRecovery,
-        Self::Faulty,
-    ];
-
-    const fn name(self) -> &'static str {
-        match self {
-            Self::SendTorn => "crash_send_torn",
-            Self::SendAfterLog => "crash_send_after_log",
-            Self::SendAfterState => "crash_send_after_state",
-            Self::ReceiveTorn => "crash_receive_torn",
-            Self::ReceiveAfterLog => "crash_receive_after_log",
-            Self::ApplyBeforeState => "crash_apply_before_state",
-            Self::ApplyAfterState => "crash_apply_after_state",
-            Self::AckBeforeTruncate => "crash_ack_before_truncate",
-            Self::AckAfterTruncate => "crash_ack_after_truncate",
-            Self::InRecovery => "crash_in_recovery",
-            Self::Faulty => "crash_between_faulty_writes",
-        }
-    }
-
-    /// Returns the crash point after a complete write. Appends can also be torn.
-    fn after(during: During, write: &replay::Write) -> Self {
-        use replay::Write;
-        match (during, write) {
-            (During::Recovery, _) => Self::InRecovery,
-            (During::Submit, Write::Append { .. }) => Self::SendAfterLog,
-            (During::Submit, Write::Change(Change::Delivered(_))) => Self::SendAfterState,
-            (During::Receive, Write::Append { .. }) => Self::ReceiveAfterLog,
-            (During::Apply, Write::Change(Change::Delivered(_))) => Self::ApplyAfterState,
-            (During::Apply, Write::Purge { .. }) => Self::ApplyBeforeState,
-            (During::Ack, Write::Change(Change::Cursor { .. })) => Self::AckBeforeTruncate,
-            (During::Ack, Write::Truncate { .. }) => Self::AckAfterTruncate,
-            _ => Self::Faulty,
-        }
+/// Returns the crash point after a complete write. Appends can also be torn.
+fn point_after(during: During, write: &replay::Write) -> &'static str {
+    use replay::Write;
+    match (during, write) {
+        (During::Recovery, _) => "crash_in_recovery",
+        (During::Submit, Write::Append { .. }) => "crash_send_after_log",
+        (During::Submit, Write::Change(Change::Delivered(_))) => "crash_send_after_state",
+        (During::Receive, Write::Append { .. }) => "crash_receive_after_log",
+        (During::Apply, Write::Change(Change::Delivered(_))) => "crash_apply_after_state",
+        (During::Apply, Write::Purge { .. }) => "crash_apply_before_state",
+        (During::Ack, Write::Change(Change::Cursor { .. })) => "crash_ack_before_truncate",
+        (During::Ack, Write::Truncate { .. }) => "crash_ack_after_truncate",
+        _ => "crash_between_faulty_writes",
     }
 }
 
@@ -196,17 +163,15 @@ impl Causal {
     /// Adds the effects of a write. A crash may tear an append, so it is split after its first byte, before its last
     /// byte and between records. Other offsets give equivalent states.
     fn write(&self, during: During, write: replay::Write, effects: &mut Effects) {
-        let point = Point::after(during, &write);
-        let torn = match point {
-            Point::SendAfterLog => Point::SendTorn,
-            Point::ReceiveAfterLog => Point::ReceiveTorn,
-            _ => {
-                effects.push(Effect::Write(Durable { write, point }));
-                return;
+        let point = point_after(during, &write);
+        let (torn, log, bytes) = match (during, write) {
+            (During::Submit, replay::Write::Append { log, bytes }) => {
+                ("crash_send_torn", log, bytes)
             }
-        };
-        let replay::Write::Append { log, bytes } = write else {
-            unreachable!("only appends can be torn");
+            (During::Receive, replay::Write::Append { log, bytes }) => {
+                ("crash_receive_torn", log, bytes)
+            }
+            (_, write) => return effects.push(Effect::Write(Durable { write, point })),
         };
         let mut done = 0;
         for cut in Self::cuts(&bytes) {
@@ -237,7 +202,7 @@ impl Causal {
     }
 }
 
-fn append(log: LogName, bytes: Bytes, point: Point) -> Effect<Causal> {
+fn append(log: LogName, bytes: Bytes, point: &'static str) -> Effect<Causal> {
     let write = replay::Write::Append { log, bytes };
     Effect::Write(Durable { write, point })
 }
@@ -284,7 +249,9 @@ impl Protocol for Causal {
         match event {
             Event::Call { token, call } => {
                 let (during, input) = match call {
-                    Call::Submit(request) => (During::Submit, Input::Submit(request)),
+                    Call::Submit(request) => {
+                        (During::Submit, Input::Submit(Request::clone(&request)))
+                    }
                     Call::Stranger(wire) => (During::Receive, Input::Receive { wire: wire.0 }),
                 };
                 self.drive(machine, during, input, effects, |output, effects| {
@@ -305,9 +272,7 @@ impl Protocol for Causal {
                     }
                 };
                 self.drive(machine, During::Receive, input, effects, confirm);
-                if self.applies == Applies::AtOnce {
-                    self.run(machine, effects);
-                }
+                self.run(machine, effects);
             }
             Event::Deliver {
                 from,
@@ -390,7 +355,7 @@ impl Protocol for Causal {
     }
 
     fn write_name(&self, durable: &Durable) -> &'static str {
-        durable.point.name()
+        durable.point
     }
 
     fn call_name(&self, call: &Call) -> &'static str {
@@ -408,7 +373,7 @@ impl Protocol for Causal {
     }
 
     fn crash_points(&self) -> Vec<&'static str> {
-        Point::ALL.into_iter().map(Point::name).collect()
+        POINTS.into()
     }
 
     fn tick_names(&self) -> Vec<&'static str> {
@@ -440,14 +405,6 @@ impl Protocol for Causal {
         display::disk(&self.settings[0], disk)
     }
 
-    fn displayed_write(&self, durable: &Durable) -> String {
-        display::write(&self.settings[0], &durable.write)
-    }
-
-    fn displayed_message(&self, packet: &Packet) -> String {
-        display::abbreviated(&self.message_text(packet))
-    }
-
     fn displayed_memory(&self, machine: &State) -> Value {
         let halted = machine
             .halted()
@@ -468,11 +425,11 @@ impl Protocol for Causal {
     }
 
     fn message_text(&self, packet: &Packet) -> String {
-        text::packet(self, packet)
+        display::packet(&self.settings[0], packet)
     }
 
     fn call_text(&self, call: &Call) -> String {
-        text::call(call)
+        display::call(call)
     }
 
     fn tick_text(&self, tick: &Tick) -> String {
@@ -483,11 +440,7 @@ impl Protocol for Causal {
     }
 
     fn bounds(&self) -> Vec<(&'static str, Value)> {
-        let applies = match self.applies {
-            Applies::Anytime => "anytime",
-            Applies::AtOnce => "at_once",
-        };
-        vec![("applies", applies.into())]
+        vec![("applies", "at_once".into())]
     }
 }
 

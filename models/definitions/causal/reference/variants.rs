@@ -11,10 +11,10 @@ use concord_systems::causal::replay::strategy::{
 use crate::cluster::{ClientProgram, Faults, Timers};
 use crate::registry::{Status, VariantOf};
 
+use super::calls::{append, create, expunge, foreign, garbage, store};
 use super::properties::Cluster;
 use super::protocol::Call;
-use crate::causal::calls::framed::{append, create, expunge, foreign, garbage, store};
-use crate::causal::group;
+use crate::causal::settings;
 
 use Status::Present;
 
@@ -198,12 +198,12 @@ pub(super) fn all() -> Vec<Variant> {
             Present,
             "A clock entry wraps around to 0 after its maximum value.",
             |cluster| {
-                let (profile, members) = (Profile::Framed, cluster.bounds.replicas);
                 cluster.bounds.faults = Faults {
                     duplicates: 1,
                     ..Faults::default()
                 };
-                cluster.protocol.settings = group(profile, members, profile.largest() - 1).settings;
+                let nodes = settings(cluster.bounds.replicas, Profile::Framed.largest() - 1);
+                cluster.protocol.settings = nodes.map(Arc::new).collect();
                 choose(cluster, |how| how.overflow = Overflow::Wraps);
             },
         ),

@@ -1,7 +1,7 @@
 //! A machine that runs the core's process on a simulated disk.
 
-use std::mem;
 use std::sync::Arc;
+use std::{iter, mem};
 
 use concord_systems::causal::process::Parameters;
 use concord_systems::causal::process::layout::CHECKPOINT;
@@ -17,6 +17,7 @@ use super::properties::{BOUNDED_FILES, DETECTS_DAMAGE};
 use super::recovery::{CLUSTER, check_power_loss, check_recovered, former_clock, recover};
 use crate::readable::parts;
 use crate::shared::Shared;
+use crate::view::Causal;
 use crate::violation::braced;
 use crate::world::{Violation, Witnessed, require};
 
@@ -219,13 +220,7 @@ impl Host {
         }
         if let Some(process) = &self.process {
             let store = process.replica().store();
-            let mut elements = Vec::new();
-            for (user, set) in store.sets().iter() {
-                elements.extend(
-                    set.iter()
-                        .map(|(pair, _)| format!("{user}/{}#{}", pair.value, pair.tag)),
-                );
-            }
+            let elements = Causal::of(store, &mut iter::empty()).elements;
             fields.push(("heads", ids_text(store.heads())));
             fields.push(("waiting", ids_text(&Vec::from_iter(store.waiting()))));
             fields.push(("log", ledger.text(process.log)));

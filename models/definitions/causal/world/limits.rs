@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use concord_base::proto::{put_bytes, put_varint};
 use concord_systems::causal::framed::Msg;
 use concord_systems::causal::replica::transfer::{self, MAX_WINDOW};
 use concord_systems::causal::replica::{Replica, Store, Update};
@@ -17,26 +18,20 @@ const MAX_SEQ: u64 = u32::MAX as u64;
 const UNUSED: u64 = 1 << 60;
 
 /// Encodes an `Id` as the field `number`. Spec 6.9 lists the fields.
-fn id(number: u64, member: &str, incarnation: u64, seq: u64) -> Vec<u8> {
-    let fields = [
-        delimited(1, member.as_bytes()),
-        vec![0x11],
-        incarnation.to_le_bytes().into(),
-        vec![0x18],
-        varint(seq),
-    ];
-    delimited(number, &fields.concat())
+fn id(number: u32, member: &str, incarnation: u64, seq: u64) -> Vec<u8> {
+    let mut fields = delimited(1, member.as_bytes());
+    fields.push(0x11);
+    fields.extend(incarnation.to_le_bytes());
+    put_varint(3, seq, &mut fields);
+    delimited(number, &fields)
 }
 
 /// Encodes an update whose snapshot has one range of messages.
 fn span(member: &str, incarnation: u64, first: u64, last: u64, parents: Vec<u8>) -> Vec<u8> {
-    let fields = [
-        id(1, member, incarnation, first),
-        vec![0x10],
-        varint(last),
-        parents,
-    ];
-    delimited(4, &delimited(1, &fields.concat()))
+    let mut fields = id(1, member, incarnation, first);
+    put_varint(2, last, &mut fields);
+    fields.extend(parents);
+    delimited(4, &delimited(1, &fields))
 }
 
 /// Encodes an update with a message whose clock has these entries.
@@ -167,19 +162,9 @@ pub(super) fn check_overflow(settings: &Arc<Settings>) -> Result<(), Violation> 
     Ok(())
 }
 
-fn varint(value: u64) -> Vec<u8> {
-    match value {
-        0..128 => vec![value as u8],
-        _ => [vec![128 + (value % 128) as u8], varint(value / 128)].concat(),
-    }
-}
-
 /// Encodes a length-delimited field.
-fn delimited(number: u64, payload: &[u8]) -> Vec<u8> {
-    [
-        &varint(8 * number + 2),
-        &varint(payload.len() as u64),
-        payload,
-    ]
-    .concat()
+fn delimited(number: u32, payload: &[u8]) -> Vec<u8> {
+    let mut field = Vec::new();
+    put_bytes(number, payload, &mut field);
+    field
 }

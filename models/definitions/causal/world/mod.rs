@@ -55,14 +55,6 @@ const REUSED_INCARNATION: Variant = Variant::mutant(
     "Every start uses the same incarnation, so a node with an outdated disk reuses the id of a message.",
 );
 
-/// A seeded bug of the code around the process.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Bug {
-    /// A message that arrives loses those of its causes at other members that it would wait for.
-    FifoDelivery,
-    ReusedIncarnation,
-}
-
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Cluster {
     /// The host of each replica by its member's index, and the one at [`CLONE`].
@@ -80,7 +72,8 @@ struct Cluster {
     min_window: usize,
     /// The choices of a search. The walks ignore them.
     menu: Menu,
-    bug: Option<Bug>,
+    /// The name of the seeded bug in the code around the process.
+    variant: Option<&'static str>,
 }
 
 impl World for Cluster {
@@ -178,7 +171,6 @@ impl World for Cluster {
 impl Cluster {
     /// Returns a group whose hosts have not yet started.
     fn new(setup: &Setup, members: usize, parameters: Parameters, min_window: usize) -> Self {
-        let settings = super::replica_settings(members);
         let mut cluster = Self {
             hosts: Default::default(),
             links: Vec::new(),
@@ -189,17 +181,11 @@ impl Cluster {
             max_messages: Messages::BITS as usize,
             min_window,
             menu: Menu::default(),
-            bug: setup.variant.map(|name| {
-                if name == FIFO_DELIVERY.name {
-                    Bug::FifoDelivery
-                } else {
-                    Bug::ReusedIncarnation
-                }
-            }),
+            variant: setup.variant,
         };
-        for (number, settings) in settings.into_iter().enumerate() {
+        for (number, settings) in super::settings(members, 0).enumerate() {
             cluster.hosts[number] = Some(Shared::new(Host {
-                settings,
+                settings: settings.of_replica().into(),
                 parameters,
                 process: None,
                 idle_disk: Shared::default(),

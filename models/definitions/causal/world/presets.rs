@@ -412,11 +412,17 @@ fn faults() -> Preset {
     .reaches("clean_start", &[BOUNDED_FILES])
 }
 
-/// Takes those of the actions that are enabled. A preset's witnesses show that its script has had its effect.
+/// Takes the actions, which must be enabled. Those of a node that `--bound replicas` has removed are left out.
 fn play(script: &mut Script<'_>, actions: &[Action]) {
-    for action in actions {
-        if script.world().is_enabled(*action) {
-            script.take(*action);
+    let replicas: usize = script.setup.size("replicas");
+    for &action in actions {
+        let is_removed = match action {
+            Host(host, _) => host >= replicas,
+            Link(dialer, listener, _) => dialer.max(listener) >= replicas,
+            Action::Select(_) | Action::Aim(_) => false,
+        };
+        if !is_removed {
+            script.take_checked(action, script.world().is_enabled(action));
         }
     }
 }

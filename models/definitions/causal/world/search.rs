@@ -261,7 +261,7 @@ impl Cluster {
         }
     }
 
-    /// Returns whether a script can take an action, which other bounds or a bug of the core may prevent.
+    /// Returns whether a script can take an action.
     pub(super) fn is_enabled(&self, action: Action) -> bool {
         let action = match action {
             Action::Host(host, HostStep::CallOn(operation, _)) => {

@@ -16,7 +16,7 @@ use super::process::Outcome;
 use super::properties::{BOUNDED_TRANSFERS, EXCHANGE_ENDS};
 use super::raw::without_causes;
 use super::recovery::check_lost_files;
-use super::{Bug, Cluster};
+use super::{Cluster, FIFO_DELIVERY, REUSED_INCARNATION};
 use crate::shared::Shared;
 use crate::world::{Violation, Witnessed, require};
 
@@ -397,7 +397,7 @@ impl Cluster {
         let starts = &mut self.starts[host.settings.me.index()];
         // Like random incarnations, these are distinct but not ascending.
         let incarnation = (*starts ^ 0b101) + 1;
-        *starts += u64::from(self.bug != Some(Bug::ReusedIncarnation));
+        *starts += u64::from(self.variant != Some(REUSED_INCARNATION.name));
         host.start(&self.ledger, incarnation, ends_repair, witnessed)?;
         self.crash_if_failed(number);
         Ok(())
@@ -415,7 +415,7 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<Option<Packet>, Violation> {
         let receiver = link.receiver(packet);
-        let altered = (self.bug == Some(Bug::FifoDelivery))
+        let altered = (self.variant == Some(FIFO_DELIVERY.name))
             .then(|| self.without_missing_causes(receiver, packet));
         let packet = altered.as_ref().unwrap_or(packet);
         let host = self.hosts[receiver].as_mut().expect("the host exists");
@@ -442,7 +442,7 @@ impl Cluster {
         }
     }
 
-    /// Implements [`Bug::FifoDelivery`].
+    /// Implements [`FIFO_DELIVERY`]: a message loses those of its causes at other members that it would wait for.
     fn without_missing_causes(&self, receiver: usize, packet: &Packet) -> Packet {
         let process = self.process(receiver).expect("the receiver runs");
         let mut after = process.expected;
