@@ -27,7 +27,7 @@ class CoverageTest(unittest.TestCase):
         for folder in ["models/definitions", *(f"src/systems/{system}" for system in SYSTEMS)]:
             manifest = tomllib.loads((ROOT / folder / "Cargo.toml").read_text())
             self.assertTrue(is_instrumented(manifest["package"]["name"]), folder)
-        for package in ["concord-search", "concord-counterexample"]:
+        for package in ["concord-search", "concord-checker"]:
             self.assertFalse(is_instrumented(package), package)
 
     def test_only_current_cores_count(self) -> None:

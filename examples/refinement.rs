@@ -6,7 +6,7 @@
 use std::process::ExitCode;
 
 use concord::Check;
-use concord::models::check::Named;
+use concord::advanced::Named;
 use concord::stateright::Model;
 use concord::systems::counter::{CounterDelta, Direction, Generation, PnCounters};
 
@@ -165,8 +165,8 @@ fn main() -> ExitCode {
 
 #[test]
 fn counter_refines_the_textbook_unless_merges_are_forgotten() {
-    use concord::models::checker::{Judgement, Limits};
-    use concord::models::registry::{Budget, Subject as _};
+    use concord::advanced::{Budget, Subject as _};
+    use concord::advanced::{Judgement, Limits};
 
     for variant in [None, Some("merges_forgotten")] {
         let outcome = model().check(variant, Budget::Quick, &Limits::default(), &());

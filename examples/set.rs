@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use concord::models::laws::{Broken, delivered, delivery_keeps, every_order, merge_keeps, merges};
+use concord::laws::{Broken, delivered, delivery_keeps, every_order, merge_keeps, merges};
 
 /// A two-phase set: an item that was removed stays removed.
 #[derive(Clone, Debug, Default, PartialEq)]

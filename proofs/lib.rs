@@ -1,6 +1,6 @@
 //! Proofs about the code of the built-in systems.
 //!
-//! Each module includes the text of functions that nodes call, through a macro of `concord-systems`. It adds the
+//! Each module includes the text of functions that nodes call, through a macro of the system's crate. It adds the
 //! properties, and stand-ins for the types that the prover cannot range over, such as strings. Each proof prints those
 //! stand-ins as its restrictions.
 #![allow(unreachable_pub, reason = "the included text keeps its visibility")]

@@ -11,20 +11,31 @@
 //! | search on several machines | [`Process`] |
 //! | give a model budgets and seeded bugs for the command line | [`model_with`] |
 
-pub use concord_checker::check::{Assumption, Searchable, SearchableActor, SearchableHistory};
-#[cfg(feature = "registry")]
-pub use concord_checker::check::{Named, erased_model_with, model_with};
-#[cfg(feature = "distributed")]
-pub use concord_checker::checker::Process;
-pub use concord_checker::checker::{
-    Bound, Bounds, Checkable, Claim, Comparison, Disk, Estimate, Explained, Explanation, FairKinds,
-    Fairness, FindingGroup, Goal, Induction, Kind, Lane, Limits, Mark, MarkKind, Method, Notice,
-    Predicate, Progress, Proof, SCHEMA, Sequence, Stated, Stop, digest,
-};
+pub use concord_checker::actors::{SearchableActor, SearchableHistory};
+pub use concord_checker::engine::Judgement;
 #[cfg(feature = "registry")]
 pub use concord_checker::registry::{
     Budget, Origin, Precompiled, Status, Subject, System, Variant, VariantOf,
 };
+#[cfg(feature = "registry")]
+pub use concord_checker::registry::{Named, erased_model_with, model_with};
+#[cfg(feature = "distributed")]
+pub use concord_distributed::Process;
+pub use concord_search::assurance::Comparison;
+pub use concord_search::counterexample::explanation::{Explained, Explanation};
+pub use concord_search::counterexample::format::SCHEMA;
+pub use concord_search::counterexample::sequence::Sequence;
+pub use concord_search::digest::digest;
+pub use concord_search::disk::Disk;
+pub use concord_search::limits::{Limits, Notice, Progress, Stop};
+pub use concord_search::model::{Assumption, Searchable};
+pub use concord_search::model::{
+    Bound, Bounds, Checkable, Claim, FairKinds, Fairness, Goal, Kind, Lane, Mark, MarkKind,
+    Predicate, Stated,
+};
+pub use concord_search::progress::Estimate;
+pub use concord_search::proof::{Induction, Method, Proof};
+pub use concord_search::sampling::FindingGroup;
 // Without this copy, `cargo doc --no-deps` has no page for the trait that every model implements.
 #[doc(inline)]
 pub use concord_checker::stateright;

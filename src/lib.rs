@@ -15,65 +15,55 @@ mod commands;
 #[cfg(feature = "nodes")]
 #[doc(inline)]
 pub use concord_adapters as adapters;
-#[cfg(feature = "registry")]
-pub use concord_checker::model;
+pub use concord_checker::engine::Walks;
 #[cfg(feature = "graphs")]
 pub use concord_checker::petgraph;
-pub use concord_checker::{Check, Checked, Verdict, checker::Walks, crdt, laws, stateright};
-#[cfg(feature = "logs")]
-#[doc(inline)]
-pub use concord_checker::{conformance, history};
+#[cfg(feature = "registry")]
+pub use concord_checker::registry::model;
+pub use concord_checker::{Check, Checked, crdt, laws, stateright};
 #[cfg(feature = "cli")]
 pub use concord_cli::command;
-#[cfg(feature = "systems")]
-#[doc(hidden)]
-pub use concord_goals as goals;
+#[cfg(feature = "logs")]
+#[doc(inline)]
+pub use concord_logs::{conformance, history};
 #[cfg(feature = "node")]
 #[doc(inline)]
 pub use concord_node as node;
-#[cfg(feature = "systems")]
-#[doc(inline)]
-pub use concord_systems as systems;
-
-// Earlier releases documented these paths. They are hidden and not deprecated, because a warning would break programs
-// that deny warnings.
-#[cfg(not(feature = "systems"))]
-#[doc(hidden)]
-pub use concord_checker as models;
-#[cfg(feature = "distributed")]
-#[doc(hidden)]
-pub use concord_checker::checker::Process;
-#[cfg(feature = "logs")]
-#[doc(hidden)]
-pub use concord_checker::conformance::{Log, LogLine, Mapping};
-#[cfg(feature = "registry")]
-#[doc(hidden)]
-pub use concord_checker::model_with;
-#[doc(hidden)]
-pub use concord_checker::{Disk, processes};
+pub use concord_search::model::Verdict;
 
 /// Runs the command line with your own arguments and output streams, and defines its exit codes.
 ///
 /// A program that uses its own arguments and standard streams calls [`command()`](crate::command()) instead.
 #[cfg(feature = "cli")]
 pub mod cli {
-    #[doc(hidden)]
-    pub use concord_cli::command;
     pub use concord_cli::{Console, command_with, exit};
 
     #[cfg(feature = "systems")]
     pub use crate::commands::{main, run};
 }
 
+/// The six built-in replicated systems, each a deterministic state machine.
+///
+/// Each system is also a crate of its own, such as `concord-counter`, and builds much faster alone. No system uses a
+/// clock, thread, file, socket, global or source of randomness.
+#[cfg(feature = "systems")]
+pub mod systems {
+    #[doc(inline)]
+    pub use concord_base::{machine, map, sync};
+    #[doc(inline)]
+    pub use {
+        concord_broadcast as broadcast, concord_catalog as catalog, concord_causal as causal,
+        concord_counter as counter, concord_merkle as merkle, concord_pullsync as pullsync,
+        concord_stats as stats, concord_trace as replay,
+    };
+}
+
 /// The models that check the six built-in [`systems`].
-// Rustdoc ignores `doc(hidden)` on the re-exports of an inlined crate, so this module selects the items to show.
 #[cfg(feature = "systems")]
 pub mod models {
-    #[doc(hidden)]
-    pub use concord_models::*;
     #[doc(inline)]
     pub use concord_models::{
-        SYSTEMS, broadcast, catalog, causal, counter, invariants, pullsync, scale, stats,
+        SYSTEMS, broadcast, catalog, causal, counter, invariants, pullsync, scale, stats, walks,
     };
 }
 
@@ -95,9 +85,12 @@ pub mod prove {
 /// You get these from the methods of [`Checked`], [`crdt::Report`] and [`prove::Report`].
 // The name `report` would be ambiguous in a program that imports both `concord::*` and `stateright::*`.
 pub mod reports {
-    pub use concord_checker::check::Path;
-    pub use concord_checker::checker::{
-        Assurance, Counterexample, Omission, Rerun, RerunVerdict, Sampling, Saved, SearchError,
-        Step,
-    };
+    pub use concord_checker::Path;
+    pub use concord_search::assurance::Assurance;
+    pub use concord_search::counterexample::explanation::Saved;
+    pub use concord_search::counterexample::format::{Counterexample, Step};
+    pub use concord_search::counterexample::rerun::{Rerun, RerunVerdict};
+    pub use concord_search::error::SearchError;
+    pub use concord_search::omission::Omission;
+    pub use concord_search::sampling::Sampling;
 }

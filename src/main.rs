@@ -14,7 +14,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     #[cfg(target_os = "linux")]
-    concord_foreign::enable_supervisor();
+    concord_node::foreign::enable_supervisor();
     #[cfg(feature = "systems")]
     return concord::cli::main(concord::models::SYSTEMS);
     #[cfg(not(feature = "systems"))]

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use concord::models::cluster::{Protocol, State};
 use concord::models::stats;
 use concord::systems;
+use concord_checker::cluster::{Protocol, State};
 
 /// The crates in `src/systems`.
 const CORES: [&str; 8] = [
@@ -91,10 +91,11 @@ fn oracles_import_only_data_types() {
     let mut seen = 0;
     for (path, text) in oracles {
         seen += 1;
-        for line in text
-            .lines()
-            .filter(|line| line.starts_with("use concord_systems"))
-        {
+        for line in text.lines().filter(|line| {
+            CORES
+                .iter()
+                .any(|core| line.starts_with(&format!("use concord_{core}::")))
+        }) {
             let names = line.rsplit("::").next().unwrap_or_default();
             let names = names.trim_matches(['{', '}', ';', ' ']);
             for name in names
@@ -174,7 +175,7 @@ fn checker_folders_import_only_from_lower_layers() {
         "registry",
     ];
     // `compat` is imported only to re-export its items under their old paths.
-    const SHARED: [&str; 3] = ["compat", "conformance", "restriction"];
+    const SHARED: [&str; 4] = ["compat", "Check", "Path", "restriction"];
     for (at, layer) in LAYERS.iter().enumerate() {
         let folder = root("src/checker").join(layer);
         for (path, text) in sources(&folder) {
@@ -199,14 +200,15 @@ fn checker_folders_import_only_from_lower_layers() {
 #[test]
 fn searches_and_simulator_do_not_import_the_model() {
     // These adapt a model, or take one as an argument.
-    const ABOVE: [&str; 5] = [
+    const ABOVE: [&str; 6] = [
+        "counterexample",
         "model",
         "walk",
         "breadth_first.rs",
         "diagnostics.rs",
         "lookahead/attempt.rs",
     ];
-    let folder = root("src/checker/search");
+    let folder = root("src/search");
     for (path, text) in sources(&folder) {
         let file = path.strip_prefix(&folder).expect("it is below");
         if ABOVE.iter().any(|above| file.starts_with(above)) {
@@ -224,18 +226,15 @@ fn checker_packages_depend_on_no_system() {
     for package in [
         "src/trace",
         "src/checker",
-        "src/checker/search",
-        "src/checker/counterexample",
-        "src/checker/conformance",
-        "src/checker/history",
-        "src/checker/distributed",
+        "src/search",
+        "src/logs",
+        "src/distributed",
         "src/cli",
         "src/node",
-        "src/foreign",
         "src/prove",
     ] {
         let manifest = fs::read_to_string(root(package).join("Cargo.toml")).expect("it exists");
-        for system in ["systems", "models", "adapters"].iter().chain(&CORES) {
+        for system in ["models", "adapters"].iter().chain(&CORES) {
             let system = format!("concord-{system}");
             let mut words = manifest.split([' ', '.', '\n', '"']);
             assert!(

@@ -8,4 +8,4 @@
 )]
 mod commands;
 
-use concord::{adapters, goals, models, systems};
+use concord::{adapters, models, systems};

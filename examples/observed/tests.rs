@@ -1,6 +1,7 @@
 //! Validates the logs that `register.py` writes with and without its bug.
 
-use concord::{Check, Log, Mapping};
+use concord::Check;
+use concord::conformance::{Log, Mapping};
 
 #[test]
 fn buggy_log_is_refused_at_the_faulty_line() -> Result<(), Box<dyn std::error::Error>> {

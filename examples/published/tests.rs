@@ -1,7 +1,7 @@
 //! Checks that each model, with its mapping, accepts a short trace and rejects a slightly changed one.
 
-use concord::conformance::{Conformance, Specification};
-use concord::{Check, Log, Mapping};
+use concord::Check;
+use concord::conformance::{Conformance, Log, Mapping, Specification};
 
 use super::{Anything, ewd998, river, two_phase};
 

@@ -1,7 +1,8 @@
 //! A model of two-phase commit for traces that log events, their arguments, updates of the TLA+ variables, or any mix.
 
+use concord::Check;
+use concord::conformance::LogLine;
 use concord::stateright::Model;
-use concord::{Check, LogLine};
 use serde_json::Value;
 
 pub(crate) struct TwoPhase {

@@ -1,7 +1,7 @@
 //! The assumptions about faults that the properties of several models share.
 
-use crate::checker::Assumption;
-use crate::cluster::{Cluster, Protocol, State};
+use concord_checker::cluster::{Cluster, Protocol, State};
+use concord_search::model::Assumption;
 
 pub(crate) fn no_cut_link<P: Protocol>() -> Assumption<Cluster<P>> {
     let holds = |cluster: &Cluster<P>, state: &State<P>| {

@@ -7,7 +7,9 @@ use std::cell::Cell;
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::checker::{self, Bound, Bounds, NO_COMPARISONS, catch_panic};
+use concord_search::invalid::is_endless;
+use concord_search::model::{Bound, Bounds, NO_COMPARISONS, is_comparison};
+use concord_search::panics::catch_panic;
 
 /// Returns the statement of a comparison. No invariant may read its reference, which can be out of step.
 macro_rules! comparison {
@@ -38,8 +40,7 @@ thread_local! {
 #[cold]
 pub(crate) fn is_ignored(statement: &str) -> bool {
     let mut record = RECORD.get();
-    let is_ignored =
-        record.is_ignoring && record.ignored < MAX_IGNORED && checker::is_comparison(statement);
+    let is_ignored = record.is_ignoring && record.ignored < MAX_IGNORED && is_comparison(statement);
     record.ignored += u32::from(is_ignored);
     RECORD.set(record);
     is_ignored
@@ -48,7 +49,7 @@ pub(crate) fn is_ignored(statement: &str) -> bool {
 /// Records that the running step ends with a violation of the property with this statement.
 pub(crate) fn record_violation(statement: &str) {
     RECORD.set(Record {
-        is_difference: checker::is_comparison(statement),
+        is_difference: is_comparison(statement),
         ..RECORD.get()
     });
 }
@@ -151,7 +152,7 @@ impl Comparisons {
         match result {
             Ok(Ok(())) => return None,
             Ok(Err(violation)) if !record.is_difference => return Some(violation),
-            Err(message) if *agreement == Agreement::InStep || checker::is_endless(&message) => {
+            Err(message) if *agreement == Agreement::InStep || is_endless(&message) => {
                 panic!("{message}")
             }
             // A reference that is out of step may panic, and the panic does not say whose fault it is.

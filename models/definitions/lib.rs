@@ -1,6 +1,6 @@
 //! The definitions of the built-in models: their workloads, transitions, properties and variants.
 //!
-//! The systems' messages, states and transitions are defined in `concord-systems`. A model only instantiates them.
+//! The systems' messages, states and transitions are defined in their own crates. A model only instantiates them.
 //!
 //! This crate is optimized, so it compiles only the code that searches and replays run: it returns each model as a
 //! [`Precompiled`] value, and `concord-models` compiles the rest. Use the models through that crate.
@@ -34,16 +34,18 @@ pub mod view;
 mod violation;
 pub mod world;
 
-use concord_checker::registry::Precompiled;
-use concord_checker::{check, checker, cluster, crdt, processes, readable, registry};
+use concord_checker::Check;
+use concord_checker::registry::{Budget, Precompiled, VariantOf};
+use concord_search::invalid::ENDLESS;
+use concord_search::model::{Checkable, Stated};
 
 /// Names a model with documented properties. `build` returns the correct model of a budget.
-fn documented_model<M: checker::Checkable>(
+fn documented_model<M: Checkable>(
     name: &'static str,
-    build: fn(registry::Budget) -> M,
-    properties: fn(&M) -> Vec<checker::Stated<M>>,
-    variants: Vec<registry::VariantOf<M>>,
+    build: fn(Budget) -> M,
+    properties: fn(&M) -> Vec<Stated<M>>,
+    variants: Vec<VariantOf<M>>,
 ) -> Precompiled<M> {
-    let check = move |budget| check::Check::precompiled(build(budget)).documented(properties);
+    let check = move |budget| Check::precompiled(build(budget)).documented(properties);
     Precompiled::new(name, check, variants)
 }

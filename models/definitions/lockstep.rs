@@ -6,19 +6,19 @@
 use std::fmt::{self, Debug};
 use std::hash::Hash;
 
+use concord_checker::Check;
+use concord_checker::registry::{Budget, Precompiled, VariantOf};
+use concord_search::model::{
+    self, Bound, Bounds, COMPARISON_HINT, Checkable, Claim, Mark, MarkKind, Stated,
+};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use stateright::Model;
 
-use crate::check::Check;
-use crate::checker::{
-    self, Bound, Bounds, COMPARISON_HINT, Checkable, Claim, Mark, MarkKind, Stated,
-};
 use crate::comparisons::{Agreement, Comparisons, Recorded};
 use crate::mismatch::mismatch_text;
 use crate::predicates::last_step;
-use crate::registry::{Budget, Precompiled, VariantOf};
 
 pub(crate) use crate::mismatch::{Comparison, compare};
 
@@ -175,7 +175,7 @@ impl<P: Pair> Model for Lockstep<P> {
 impl<P: Pair> Checkable for Lockstep<P> {
     fn bounds(&self) -> Bounds {
         let bounds = [("setups", P::SETUPS.len()), ("steps", self.steps.into())];
-        self.comparisons.add_to(checker::bounds(bounds))
+        self.comparisons.add_to(model::bounds(bounds))
     }
 
     fn may_terminate(&self, run: &Run<P>) -> bool {
@@ -226,7 +226,7 @@ impl<P: Pair> Checkable for Lockstep<P> {
     }
 
     fn claims(&self) -> Vec<Claim<Self>> {
-        checker::claims(properties(self))
+        model::claims(properties(self))
     }
 }
 

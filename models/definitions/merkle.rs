@@ -5,16 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-use concord_systems::merkle::value::decode;
-use concord_systems::merkle::{Block, Disk, Entry, Ids, SortedMap, Write};
-use serde_json::Value;
-
-use crate::checker::{Assumption, Claim, Stated};
-use crate::cluster::{
+use concord_checker::cluster::{
     ClientProgram, Cluster, ClusterBounds, Protocol, Publications, State, Timers,
 };
+use concord_merkle::value::decode;
+use concord_merkle::{Block, Disk, Entry, Ids, SortedMap, Write};
+use concord_search::model::{Assumption, Claim, Stated};
+use concord_search::readable;
+use serde_json::Value;
+
 use crate::predicates::{all_equal, at_some_node, invariant, node_images, node_name};
-use crate::readable;
 use crate::violation::joined;
 
 /// Returns the bounds that workloads start from: two replicas with these clients, and no faults.

@@ -4,7 +4,7 @@
 
 use std::fmt::Debug;
 
-use concord_checker::readable;
+use concord_search::readable;
 
 /// The result of a comparison. An error describes the first difference. Its second line, if any, names the values.
 pub(crate) type Comparison = Result<(), String>;

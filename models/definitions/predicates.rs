@@ -1,15 +1,18 @@
 //! Predicates and descriptions of violations that the models of several systems share.
 
-use crate::checker::{Claim, Fairness, Predicate, Stated};
-use crate::cluster::{Cluster, Effect, Protocol, State, call_of, letter};
+use concord_checker::cluster::{Cluster, Effect, Protocol, State, call_of, letter};
+use concord_search::model::{Claim, Fairness, Predicate, Stated};
+
 use crate::violation::joined;
 
 /// Declares an invariant by its name, a function that describes a state's violation if there is one, and its statement.
 macro_rules! invariant {
     ($name:literal, $violation:expr, $statement:expr $(,)?) => {
-        $crate::checker::Claim::always($name, |model, state| $violation(model, state).is_none())
-            .stated($statement)
-            .explains(|model, state| $violation(model, state).unwrap_or_default())
+        concord_search::model::Claim::always($name, |model, state| {
+            $violation(model, state).is_none()
+        })
+        .stated($statement)
+        .explains(|model, state| $violation(model, state).unwrap_or_default())
     };
 }
 pub(crate) use invariant;

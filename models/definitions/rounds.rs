@@ -1,6 +1,6 @@
 //! The bound of a loop that only a core can end, so that a bug in the core fails the check instead of hanging it.
 
-use crate::checker::ENDLESS;
+use crate::ENDLESS;
 
 /// The default bound. The loops of the correct models take a few dozen rounds.
 const MAX_ROUNDS: usize = 1_000;

@@ -8,7 +8,7 @@
 
 use std::cell::RefCell;
 
-use concord_checker::checker::{Checkable, Claim, Goal, Stated};
+use concord_search::model::{Checkable, Claim, Goal, Stated};
 use stateright::Model;
 
 /// The text that describes a violation, with the property's name if a step (not a predicate) detected it.

@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::Settings;
-use concord_systems::causal::replica::{Replica, Store, Update};
+use concord_causal::Settings;
+use concord_causal::replica::{Replica, Store, Update};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 

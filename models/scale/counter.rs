@@ -5,13 +5,11 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::process::{Budget, Flush, Incoming, MemoryStore, Options, Process};
-use concord_systems::counter::shell::Live;
-use concord_systems::counter::transfer::{
-    Config, Entries, Incarnation, Message, Origin, Reply, Version,
-};
-use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::map::SortedMap;
+use concord_base::map::SortedMap;
+use concord_counter::process::{Budget, Flush, Incoming, MemoryStore, Options, Process};
+use concord_counter::shell::Live;
+use concord_counter::transfer::{Config, Entries, Incarnation, Message, Origin, Reply, Version};
+use concord_counter::{DataKey, Direction, Generation};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use concord_systems::causal::{Clock, FramedRequest, Group, Name, Node, Settings};
+use concord_causal::{Clock, FramedRequest, Group, Name, Node, Settings};
 
 pub(super) const USER: Name = Name::new_inline("user");
 

@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::limits::{BINS, HASH_SIZE, MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
-use concord_systems::pullsync::store::interval_key;
-use concord_systems::pullsync::{
+use concord_pullsync::error::Reason;
+use concord_pullsync::limits::{BINS, HASH_SIZE, MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
+use concord_pullsync::store::interval_key;
+use concord_pullsync::{
     Address, Batches, Chunk, Disk, Input, Mode, Neighbour, Node, Output, Real, Settings,
     Storage as _, chunk, wire,
 };
@@ -345,7 +345,7 @@ impl Driver for Pullsync {
 
 #[cfg(test)]
 mod tests {
-    use concord_systems::pullsync::Message;
+    use concord_pullsync::Message;
     use rand::SeedableRng as _;
 
     use super::*;

@@ -13,7 +13,7 @@ pub(super) fn proof() -> Proof {
         )
 }
 
-concord_systems::catalog_find!(
+concord_catalog::catalog_find!(
     #[variant(scan_too_short, "The scan for the largest id may return only the end of its range.", { ROUTES, 2, ts } => { ROUTES, 1, ts })]
     mod lookup {
         use concord_prove::prelude::*;

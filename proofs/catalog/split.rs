@@ -9,7 +9,7 @@ pub(super) fn proof() -> Proof {
         .restriction("retyped: the structs, the encoding of records, and a store that applies mutations and knows its largest id (see `catalog/find`)")
 }
 
-concord_systems::catalog_split!(catalog_puts;
+concord_catalog::catalog_split!(concord_catalog::catalog_puts;
     #[variant(split_at_end, "A route can be split at its end, which leaves an empty child.",
         { key == start || Some(key) == end } => { key == start })]
     #[variant(right_child_unbounded, "The right child loses the end of its parent.",

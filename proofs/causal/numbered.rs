@@ -9,7 +9,7 @@ pub(super) fn proof() -> Proof {
         .restriction("retyped: `MessageId`, `Span` and the fields of `History`, with vectors for its collections")
 }
 
-concord_systems::causal_numbered!(
+concord_causal::causal_numbered!(
     #[variant(parents_ignored, "The search stays within the incarnations of the heads.", { open.extend(span.parents); } => {})]
     mod search {
         use std::iter;

@@ -9,7 +9,7 @@ pub(super) fn proof() -> Proof {
         .restriction("retyped: `MessageId`, `Span`, `advance_head` and the fields of `History`, with maps and sets for its sorted collections")
 }
 
-concord_systems::causal_delivery!(
+concord_causal::causal_delivery!(
     #[variant(fifo, "A message waits only for the earlier messages of its member.",
         { || past.iter().all(|cause| self.contains(*cause)) }
             => { || past.iter().all(|cause| cause.member != id.member || self.contains(*cause)) })]

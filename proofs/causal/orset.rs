@@ -10,7 +10,7 @@ pub(super) fn proof() -> Proof {
         .restriction("snapshots are not proved")
 }
 
-concord_systems::causal_orset!(
+concord_causal::causal_orset!(
     #[variant(removes_unseen_additions, "A removal also removes the additions that are concurrent with it.",
         { dots.retain(|dot, _| !is_observed(dot)); } => { dots.retain(|_, _| false); })]
     #[variant(last_addition_wins, "An addition replaces the other additions of its element.",

@@ -12,11 +12,11 @@ pub(super) fn proof() -> Proof {
 /// Adds the texts of the queue and of its cursor to a module.
 macro_rules! queue_and_cursor {
     ($module:item) => {
-        concord_systems::causal_waiting!(causal_cursor; $module);
+        concord_causal::causal_waiting!(concord_causal::causal_cursor; $module);
     };
 }
 
-concord_systems::causal::causal_queue!(
+concord_causal::causal_queue!(
     queue_and_cursor;
     #[variant(single_pass, "A message whose cause is delivered later in the same pass keeps waiting.",
         { needs_pass |= place > 0; } => { needs_pass = false; })]

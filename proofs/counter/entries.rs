@@ -10,7 +10,7 @@ pub(super) fn proof() -> Proof {
         .restriction("retyped: the fields of `Entries` and `Changes`, and the vectorized `has_one_slash`, which a property test compares with this text")
 }
 
-concord_systems::counter_entries!(
+concord_counter::counter_entries!(
     #[variant(same_size_is_same_keys, "Two lists whose keys have equal lengths are taken to have equal keys.",
         { self.ends == other.ends && self.keys == other.keys } => { self.ends == other.ends })]
     #[variant(nested_counter_adds_up, "The increase of `a/b` counts for `a`.", { && has_one_slash(writer) } => {})]

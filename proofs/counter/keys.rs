@@ -10,7 +10,7 @@ pub(super) fn proof() -> Proof {
         .restriction("retyped: the constant segments, the normal form of a counter's name, and the vectorized `slashes`, which a property test compares with this text")
 }
 
-concord_systems::counter_keys!(counter_writer;
+concord_counter::counter_keys!(concord_counter::counter_writer;
     #[variant(nested_counter_is_own, "The sub-counters of `a/b` count for `a`.", { slashes(rest) == 1 } => { slashes(rest) >= 1 })]
     pub mod naming {
         use concord_prove::prelude::*;

@@ -13,7 +13,7 @@ pub(super) fn proof() -> Proof {
         .restriction("retyped: a map stands for `Entries` (see `counter/entries`), and a commit enters it at once (nodes use a cache: see `counter/cache`)")
 }
 
-concord_systems::counter_version!(counter_writer;
+concord_counter::counter_version!(concord_counter::counter_writer;
     #[variant(node_keyed, "Every generation of a node writes the same entry, so a node that lost its disk loses counts.",
         { push_digits(generation, out); } => {})]
     #[variant(total_wraps, "A commit keeps only the low 32 bits of the total.",

@@ -9,7 +9,7 @@ pub(super) fn proof() -> Proof {
         .restriction("retyped: lists stand for bitmaps and blocks, bitmaps and large sets are not merged in bulk, and a set does not change its form by density")
 }
 
-concord_systems::pullsync_limit!(pullsync_union;
+concord_pullsync::pullsync_limit!(concord_pullsync::pullsync_union;
     #[variant(straddling_range_dropped, "A range that begins below the start limit is ignored as a whole.",
         { if to < self.start } => { if from < self.start })]
     mod clipping {

@@ -43,7 +43,7 @@ mod specification {
     }
 }
 
-concord_systems::pullsync_add!(
+concord_pullsync::pullsync_add!(
     #[variant(end_wraps, "The number after the last one is 0, so a range up to the maximum touches nothing.",
         { to.saturating_add(1) } => { to.wrapping_add(1) })]
     #[variant(neighbours_stay_apart, "A range is not merged with one that ends just before it.",
@@ -103,7 +103,7 @@ concord_systems::pullsync_add!(
     }
 );
 
-concord_systems::pullsync_union!(
+concord_pullsync::pullsync_union!(
     #[variant(end_wraps, "A range up to the maximum is taken to end before every other.",
         { from > open.1.saturating_add(1) } => { from > open.1.wrapping_add(1) })]
     #[variant(inner_range_cuts, "A range that lies within the open one shortens it.",

@@ -1,6 +1,6 @@
 //! Runs the built-in systems on real files, databases and sockets.
 //!
-//! Each adapter drives a core of `concord-systems` and performs its effects in order. It also decides what needs
+//! Each adapter drives a system's core and performs its effects in order. It also decides what needs
 //! a clock or a connection, such as when timers fire and when a peer counts as gone. Models do not check those decisions.
 
 pub mod catalog;

@@ -5,10 +5,15 @@
 use concord_search::model::Description;
 
 #[cfg(feature = "distributed")]
-use crate::checker::Process;
-use crate::checker::{Checkable, Disk, Job, Limits, Observer, Outcome, SearchError};
+use concord_distributed::Process;
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Observer};
+use concord_search::model::Checkable;
+
 use crate::engine::backend::Backend;
 use crate::engine::run::Search;
+use crate::engine::{Job, Outcome};
 
 /// Checks every property of `model`.
 #[deprecated(note = "use `Check::run`, which also audits the model")]
@@ -64,9 +69,9 @@ pub fn check_distributed<M: Checkable>(
 pub(crate) mod registry {
     use std::borrow::Cow;
 
-    use crate::check::{Check, Named, model_with};
+    use crate::Check;
     use crate::registry::subject::Registered;
-    use crate::registry::{Budget, Property, Subject, Variant, VariantOf};
+    use crate::registry::{Budget, Named, Property, Subject, Variant, VariantOf, model_with};
     use concord_search::model::{Checkable, Stated};
 
     /// A typed model with its variants, which `build` creates by name.

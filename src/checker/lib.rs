@@ -4,46 +4,60 @@
 //! - [`crdt`]: checks a replicated data type on its real code, against convergence and specifications.
 //! - [`cluster`]: a model of message-passing nodes with a network, disks, clients and faults.
 //! - [`processes`]: memoized search for processes that share memory or a store.
-//! - [`checker`]: reports, counterexamples, and the [`Checkable`](checker::Checkable) trait.
-//! - [`conformance`]: validates logs against a model, and generates test cases from it.
-//! - [`history`]: checks recorded histories of concurrent operations for consistency.
 //! - [`laws`]: algebraic laws of merging, delivery and codecs.
 //! - [`registry`]: models and their variants by name, for the command.
+//!
+//! ```
+//! use concord_checker::Check;
+//! use concord_checker::stateright::{Model, Property};
+//!
+//! struct BinaryClock;
+//!
+//! impl Model for BinaryClock {
+//!     type State = i8;
+//!     type Action = &'static str;
+//!
+//!     fn init_states(&self) -> Vec<i8> {
+//!         vec![0, 1]
+//!     }
+//!
+//!     fn actions(&self, state: &i8, actions: &mut Vec<&'static str>) {
+//!         actions.push(if *state == 0 { "high" } else { "low" });
+//!     }
+//!
+//!     fn next_state(&self, _: &i8, action: &'static str) -> Option<i8> {
+//!         Some(i8::from(action == "high"))
+//!     }
+//!
+//!     fn properties(&self) -> Vec<Property<Self>> {
+//!         vec![Property::always("in [0, 1]", |_, state| (0..=1).contains(state))]
+//!     }
+//! }
+//!
+//! let checked = Check::new(BinaryClock)
+//!     .always_eventually("ticks", |_, state| *state == 1)
+//!     .run();
+//! checked.assert_holds();
+//! assert_eq!(checked.states(), 2);
+//! ```
 
-mod actors;
-pub mod check;
-pub mod checker;
+pub mod actors;
+pub mod borrowed;
 pub mod cluster;
 mod compat;
 pub mod crdt;
-mod engine;
+pub mod engine;
 #[cfg(feature = "graphs")]
-mod graph;
-mod group;
+pub mod graph;
+pub mod group;
 pub mod laws;
 pub mod processes;
 #[cfg(feature = "registry")]
 pub mod registry;
-#[doc(hidden)]
 pub mod restriction;
 
-#[cfg(feature = "logs")]
-#[doc(inline)]
-pub use concord_conformance as conformance;
-#[cfg(feature = "logs")]
-#[doc(inline)]
-pub use concord_history as history;
-#[doc(hidden)]
-pub use concord_search::disk::folder;
-#[doc(inline)]
-pub use concord_search::readable;
-#[doc(hidden)]
-pub use concord_search::simulator;
-
-pub use check::{Check, Checked};
-#[cfg(feature = "registry")]
-pub use check::{model, model_with};
-pub use checker::{Disk, Verdict};
+pub use engine::check::Check;
+pub use engine::checked::{Checked, Path};
 #[cfg(feature = "graphs")]
 pub use petgraph;
 pub use stateright;

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum, value_parser};
-use concord_checker::conformance::{self, Cover, Specification};
+use concord_logs::conformance::{self, Cover, Specification};
 
 use crate::check::saved;
 use crate::registry::Registry;

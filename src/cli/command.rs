@@ -6,8 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{CommandFactory as _, Parser, Subcommand};
-use concord_checker::check::Named;
-use concord_checker::registry::System;
+use concord_checker::registry::{Named, System};
 
 use crate::registry::Registry;
 use crate::{
@@ -80,7 +79,7 @@ impl Inspect {
 /// `resume`, `simulate`, `validate`, `history`, `cases`, `rerun`, `explore`, `graph` and `report`.
 ///
 /// ```no_run
-/// # mod concord { pub use {concord_checker::*, concord_cli::command}; }
+/// # mod concord { pub use {concord_checker::{*, registry::model}, concord_cli::command}; }
 /// # use concord::stateright::Model;
 /// # struct Lock;
 /// # impl Model for Lock {

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
 use anstream::AutoStream;
-use concord_checker::readable::escape;
+use concord_search::readable::escape;
 use serde::Serialize;
 
 use crate::exit;

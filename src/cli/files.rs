@@ -6,7 +6,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use concord_checker::folder;
+use concord_search::disk::folder;
 use concord_trace::internal::Syntax;
 
 /// The number of bytes at the start of a file from which its kind is guessed.

@@ -7,8 +7,10 @@ use std::thread;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{CORRECT, Explanation, Saved, Sequence, run_name};
-use concord_checker::conformance::records::read_document;
+use concord_logs::conformance::records::read_document;
+use concord_search::counterexample::explanation::{Explanation, Saved};
+use concord_search::counterexample::format::{CORRECT, run_name};
+use concord_search::counterexample::sequence::Sequence;
 
 use crate::options::BudgetName;
 use crate::registry::Registry;

@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 use clap::Args;
-use concord_checker::checker::FairKinds;
 use concord_checker::registry::{ListedModel, ListedProperty, Listing, Origin, Status, Variant};
+use concord_search::model::FairKinds;
 
 use crate::options::Format;
 use crate::registry::{Registry, Which};

@@ -6,10 +6,13 @@ use std::thread;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{Explanation, Limits, Method, States};
-use concord_checker::conformance::records::check_room;
-use concord_checker::readable::{Selection, visible};
 use concord_checker::registry::{Budget, Subject};
+use concord_logs::conformance::records::check_room;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::text::States;
+use concord_search::limits::Limits;
+use concord_search::proof::Method;
+use concord_search::readable::{Selection, visible};
 use concord_trace::internal::set_room_check;
 use serde::{Deserialize, Serialize};
 use wildmatch::WildMatch;

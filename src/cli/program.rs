@@ -10,9 +10,9 @@ use std::sync::{Arc, Once};
 
 use clap::builder::Styles;
 use clap::{Command, FromArgMatches};
-use concord_checker::check::Named;
-use concord_checker::checker::{SearchError, is_fatal_drop};
-use concord_checker::registry::System;
+use concord_checker::registry::{Named, System};
+use concord_search::drops::is_fatal_drop;
+use concord_search::error::SearchError;
 
 use crate::check::{junit, resume};
 use crate::console::OutputError;

@@ -5,13 +5,14 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Result, anyhow, bail, ensure};
-use concord_checker::check::Named;
-use concord_checker::checker::{CORRECT, Kind, OpenCheck, is_comparison, run_name};
+use concord_checker::engine::OpenCheck;
 use concord_checker::registry::{
-    Budget, CheckOptions, Claimed, Listing, Reduction, Subject, System, Target,
+    Budget, CheckOptions, Claimed, Listing, Named, Reduction, Subject, System, Target,
 };
 #[cfg(feature = "prove")]
 use concord_prove::Proof;
+use concord_search::counterexample::format::{CORRECT, run_name};
+use concord_search::model::{Kind, is_comparison};
 use serde_json::{Map, Value};
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;

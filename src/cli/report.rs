@@ -5,8 +5,10 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_checker::checker::{Assurance, Judgement, Limits, OpenCheck, Outcome, Stop};
+use concord_checker::engine::{Judgement, OpenCheck, Outcome};
 use concord_checker::registry::Budget;
+use concord_search::assurance::Assurance;
+use concord_search::limits::{Limits, Stop};
 
 use crate::check::{Backend, Next, OnOutcome, Runner, verdict};
 use crate::options::cores;

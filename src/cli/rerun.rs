@@ -6,14 +6,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
-use concord_checker::checker::watch::Working;
-use concord_checker::checker::{
-    Abbreviations, Explanation, Limits, Recheck, Reproduction, RerunVerdict, Saved, Suspect,
-    catch_mistake, run_name,
-};
-use concord_checker::conformance::records::read_document;
-use concord_checker::readable::visible;
+use concord_checker::engine::{Recheck, Suspect};
 use concord_checker::registry::Subject;
+use concord_logs::conformance::records::read_document;
+use concord_search::counterexample::abbreviations::Abbreviations;
+use concord_search::counterexample::explanation::{Explanation, Saved};
+use concord_search::counterexample::format::run_name;
+use concord_search::counterexample::rerun::{Reproduction, RerunVerdict};
+use concord_search::invalid::catch_mistake;
+use concord_search::limits::Limits;
+use concord_search::readable::visible;
+use concord_search::watch::Working;
 use serde_json::{Map, Value};
 
 use crate::check::Bar;

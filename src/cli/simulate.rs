@@ -7,13 +7,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, value_parser};
-use concord_checker::checker::watch::Working;
-use concord_checker::checker::{
-    AuditReport, CORRECT, Coverage, Judgement, Kind, Limits, Notice, Observer, Outcome, Progress,
-    Report, Run, Sampling, Saved, Simulated, Stop, Verdict, Walks, run_name,
-};
-use concord_checker::readable;
+use concord_checker::engine::{Coverage, Judgement, Outcome, Report, Run, Simulated, Walks};
 use concord_checker::registry::CheckOptions;
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::format::{CORRECT, run_name};
+use concord_search::diagnostics::AuditReport;
+use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
+use concord_search::model::{Kind, Verdict};
+use concord_search::readable;
+use concord_search::sampling::Sampling;
+use concord_search::watch::Working;
 use serde_json::Value;
 
 use crate::check::{Bar, saved, summary, violation};

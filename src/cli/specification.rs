@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, value_parser};
-use concord_checker::checker::Limits;
-use concord_checker::conformance::{Coverage, Share, Specification};
-use concord_checker::readable::{cut, visible};
 use concord_checker::registry::Reduction;
+use concord_logs::conformance::{Coverage, Share, Specification};
+use concord_search::limits::Limits;
+use concord_search::readable::{cut, visible};
 
 use crate::options::{BoundChange, BudgetName, default_memory, parse_seconds, parse_size};
 use crate::registry::Registry;

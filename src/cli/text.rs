@@ -4,11 +4,15 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use anstyle::AnsiColor;
-use concord_checker::checker::{
-    self, Assurance, Bounds, Counterexample, Explanation, Judgement, Line, Run, Sampling, States,
-};
-use concord_checker::readable::{self, visible};
+use concord_checker::engine::{Judgement, Run};
 use concord_checker::registry::{Origin, Status, Variant};
+use concord_search::assurance::Assurance;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::text::{Line, States, tell_path};
+use concord_search::model::Bounds;
+use concord_search::readable::{self, visible};
+use concord_search::sampling::Sampling;
 
 use crate::console::Style;
 use crate::options::StateFilter;
@@ -184,7 +188,7 @@ pub(crate) fn explained(
         push(&format!("  {id}{}", visible(statement)), 2, PLAIN);
     }
     let selected = explanation.map(|it| layout.filter.apply(it));
-    for line in checker::tell_path(found, selected.as_ref(), layout.states, violates) {
+    for line in tell_path(found, selected.as_ref(), layout.states, violates) {
         let (indent, style) = match &line {
             Line::Step { violates: None, .. } => (7, PLAIN),
             Line::Step { .. } | Line::Then(_) => (7, RED),

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use anyhow::Result;
 use clap::Args;
-use concord_checker::conformance::{Conformance, Log, Mapping, Validated};
+use concord_logs::conformance::{Conformance, Log, Mapping, Validated};
 use serde_json::json;
 
 use crate::check::{junit, saved};

@@ -12,7 +12,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use concord_checker::checker::{Judgement, Report, Run, watch};
+use concord_checker::engine::{Judgement, Report, Run};
+use concord_search::watch;
 
 use crate::check::{junit, summary};
 use crate::console::{HAS_SIGNAL, with_standard_streams};

@@ -10,7 +10,8 @@ use clap::builder::ArgPredicate;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use concord_cli::internal::{Registry, parse_seconds, quote, split};
 use concord_cli::{Console, exit};
-use concord_foreign::{Error, ForeignNode, Scenario};
+use concord_node::foreign::ForeignNode;
+use concord_node::{Error, Scenario};
 
 const SUBCOMMANDS: [&str; 6] = ["check", "resume", "simulate", "explore", "rerun", "graph"];
 

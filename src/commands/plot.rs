@@ -3,8 +3,8 @@
 use std::fmt::{self, Write as _};
 use std::ops::RangeInclusive;
 
-use concord_checker::readable::escape;
 use concord_cli::internal::WRITABLE;
+use concord_search::readable::escape;
 
 /// The side length of the plot area. All dimensions are in pixels.
 const SIDE: f64 = 210.0;

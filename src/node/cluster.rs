@@ -7,13 +7,13 @@ use std::fmt::{self, Debug};
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_checker::checker::Omission;
-use concord_checker::checker::{Deepening, Mark, MarkKind};
 use concord_checker::cluster::{
     self, Action, Cause, Effect, Packet, Protocol, Seen, State, call_of, letter,
 };
-use concord_checker::history::Model as DataType;
-use concord_checker::readable;
+use concord_logs::history::Model as DataType;
+use concord_search::model::{Deepening, Mark, MarkKind};
+use concord_search::omission::Omission;
+use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -3,10 +3,10 @@
 use std::fmt::{self, Display};
 use std::slice;
 
-use concord_checker::checker::Omission;
-use concord_checker::history::{
+use concord_logs::history::{
     Causal, Eventual, History, Limits, Model, Operation, Outcome, Violation,
 };
+use concord_search::omission::Omission;
 use serde_json::{Value, json};
 
 use crate::json::Json;

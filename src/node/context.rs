@@ -6,7 +6,7 @@ use std::panic::resume_unwind;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use concord_checker::checker::{DropGuard, GuardedCache};
+use concord_search::drops::{DropGuard, GuardedCache};
 use foldhash::HashMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -266,7 +266,7 @@ impl<N: Node> Context<N> {
     /// A node that connects again until it has a reply may have its request counted twice:
     ///
     /// ```
-    /// # mod concord { pub use {concord_checker::Verdict, concord_node as node}; }
+    /// # mod concord { pub use {concord_search::model::Verdict, concord_node as node}; }
     /// use concord::Verdict;
     /// use concord::node::{Connection, ConnectionEvent, Context, Node, Nodes, Scenario};
     ///

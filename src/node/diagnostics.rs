@@ -5,7 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use concord_checker::checker::{self, AuditReport, Bounds, Limits, Progress};
+use concord_search::diagnostics::{self, AuditReport};
+use concord_search::invalid::abort_check;
+use concord_search::limits::{Limits, Progress};
+use concord_search::model::Bounds;
 use serde_json::json;
 
 use crate::audit::{self, Audit, IsRequired};
@@ -117,7 +120,7 @@ impl Diagnostics {
     }
 }
 
-impl checker::Diagnostics for Diagnostics {
+impl diagnostics::Diagnostics for Diagnostics {
     fn restrictions(&self) -> Vec<String> {
         Vec::from_iter(self.table.id_restriction())
     }
@@ -129,7 +132,7 @@ impl checker::Diagnostics for Diagnostics {
 
     fn import_facts(&self, facts: &str) {
         let (activity, timers) = serde_json::from_str(facts).unwrap_or_else(|error| {
-            checker::abort_check(format_args!(
+            abort_check(format_args!(
                 "invalid facts of a checkpoint or a process: {error}"
             ))
         });
@@ -163,7 +166,7 @@ impl checker::Diagnostics for Diagnostics {
         let is_required = |step| step < EARLY_AUDIT_STEPS && !has_stopped();
         // The search may need no further step of the node, and so would not meet the error that the table keeps.
         if let Err(error @ Error::Invalid(_)) = self.audit_at_least(&is_required, &limits) {
-            checker::abort_check(error);
+            abort_check(error);
         }
     }
 

@@ -3,7 +3,8 @@
 use std::any::{Any, TypeId};
 use std::sync::Arc;
 
-use concord_checker::checker::{DropGuard, catch_panic};
+use concord_search::drops::DropGuard;
+use concord_search::panics::catch_panic;
 use foldhash::HashSet;
 
 use crate::context::TimerValues;

@@ -8,7 +8,7 @@
 //! Each node keeps the highest number that it knows, and announces it only once. A lost message keeps them apart:
 //!
 //! ```
-//! # mod concord { pub use {concord_checker::Verdict, concord_node as node}; }
+//! # mod concord { pub use {concord_search::model::Verdict, concord_node as node}; }
 //! use concord::Verdict;
 //! use concord::node::{Context, Node, Nodes, Scenario};
 //!
@@ -58,6 +58,8 @@ mod consistency;
 mod context;
 mod diagnostics;
 mod executor;
+#[cfg(feature = "foreign")]
+pub mod foreign;
 mod growth;
 mod json;
 mod node;
@@ -76,7 +78,8 @@ mod table;
 mod timer_coverage;
 mod zone;
 
-pub use concord_checker::checker::{Method, Walks};
+pub use concord_checker::engine::Walks;
+pub use concord_search::proof::Method;
 pub use connections::{Connection, ConnectionEvent};
 pub use context::Context;
 pub use node::{Key, Node};
@@ -94,7 +97,7 @@ pub enum Error {
     Interrupted,
 }
 
-/// The parts of the engine that `concord-foreign` needs. They are not part of the public API.
+/// The parts of the engine that tests and [`foreign`] need. They are not part of the public API.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::activity::missing_update;

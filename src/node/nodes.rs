@@ -5,9 +5,12 @@ use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
 
-use concord_checker::checker::{Kind, Walks, abort_check, catch_panic, short_type_name};
 use concord_checker::cluster::Cluster;
+use concord_checker::engine::Walks;
 use concord_checker::{Check, Checked};
+use concord_search::invalid::abort_check;
+use concord_search::model::{Kind, short_type_name};
+use concord_search::panics::catch_panic;
 
 use crate::cluster::Adapter;
 use crate::diagnostics::{Diagnostics, Language};
@@ -42,7 +45,7 @@ type Test<N> = Box<dyn Fn(&[Operation<N>], &Views<N>) -> bool + Send + Sync>;
 /// Each of two nodes starts with one coin, and pays its balance to the other. A duplicated message creates a third coin.
 ///
 /// ```
-/// # mod concord { pub use {concord_checker::Verdict, concord_node as node}; }
+/// # mod concord { pub use {concord_search::model::Verdict, concord_node as node}; }
 /// use concord::Verdict;
 /// use concord::node::{Context, Node, Nodes, Scenario};
 ///

@@ -3,7 +3,7 @@
 use std::fmt::{self, Debug, Display};
 
 use concord_checker::cluster::{call_of, letter};
-use concord_checker::history::{Operation, Outcome};
+use concord_logs::history::{Operation, Outcome};
 use indexmap::IndexSet;
 use serde::Serialize;
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use concord_checker::cluster::letter;
-use concord_checker::history::{Model, Operation, Outcome};
+use concord_logs::history::{Model, Operation, Outcome};
 use serde_json::Value;
 
 use crate::json::Json;

@@ -3,8 +3,8 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use concord_checker::checker::{DropGuard, GuardedCache};
-use concord_checker::readable;
+use concord_search::drops::{DropGuard, GuardedCache};
+use concord_search::readable;
 use foldhash::fast::RandomState;
 use indexmap::IndexMap;
 

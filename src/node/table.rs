@@ -7,10 +7,10 @@ use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use concord_checker::checker::abort_check;
 use concord_checker::cluster::letter;
 use concord_checker::restriction;
-use concord_checker::simulator::Activity;
+use concord_search::invalid::abort_check;
+use concord_search::simulator::Activity;
 use foldhash::HashMap;
 use foldhash::fast::RandomState;
 use indexmap::IndexMap;

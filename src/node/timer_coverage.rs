@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use concord_checker::checker::Omission;
+use concord_search::omission::Omission;
 use serde::{Deserialize, Serialize};
 
 use crate::Scenario;

@@ -6,7 +6,8 @@
 use std::cell::RefCell;
 use std::iter::zip;
 
-use concord_checker::checker::{abort_check, catch_mistake, catch_panic};
+use concord_search::invalid::{abort_check, catch_mistake};
+use concord_search::panics::catch_panic;
 
 use crate::property::{self, Property};
 use crate::shape::Shape;

@@ -5,7 +5,9 @@ use std::cell::{Cell, RefCell};
 use std::marker::PhantomData;
 use std::ptr;
 
-use concord_checker::checker::{Omission, abort_check, catch_panic};
+use concord_search::invalid::abort_check;
+use concord_search::omission::Omission;
+use concord_search::panics::catch_panic;
 
 use crate::data::Data;
 use crate::prover::catch_abort;

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use concord_checker::checker::{
-    self, Bounds, Checkable, Claim, Counterexample, Explanation, Lane, Mark, MarkKind,
-};
-use concord_checker::readable;
+use concord_checker::borrowed;
 use concord_checker::stateright::Model;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::model::{self, Bounds, Checkable, Claim, Lane, Mark, MarkKind};
+use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
@@ -194,7 +195,7 @@ impl Execution {
 
     /// Returns the states and the diagram of a counterexample, with its cause.
     pub(crate) fn explain(&self, found: &Counterexample) -> Option<Explanation> {
-        let mut explanation = checker::explain_found(self, found)?;
+        let mut explanation = borrowed::explain_found(self, found)?;
         let violation = self.violation(self.script());
         explanation.cause = violation.map(|(_, cause)| cause).unwrap_or_default();
         property::statement(&found.property).clone_into(&mut explanation.statement);
@@ -257,7 +258,7 @@ impl Checkable for Execution {
     fn bounds(&self) -> Bounds {
         let ids = self.ids.iter().map(|id| self.program.id.to_json(id));
         let is_replicated = self.program.rule != Rule::StateMachine;
-        let mut bounds = checker::bounds(is_replicated.then(|| ("ids", Json::from_iter(ids))));
+        let mut bounds = model::bounds(is_replicated.then(|| ("ids", Json::from_iter(ids))));
         for (query, arguments) in &self.program.solved_calls {
             let shapes = find(&self.program.native, query).shapes().skip(1);
             let arguments = shapes.zip(arguments).map(|(shape, it)| shape.to_json(it));

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use concord_checker::checker::{CORRECT, Limits, run_name};
+use concord_search::counterexample::format::{CORRECT, run_name};
+use concord_search::limits::Limits;
 
 use crate::prover;
 use crate::report::Report;

@@ -3,7 +3,11 @@
 use std::sync::Arc;
 
 use concord_checker::Check;
-use concord_checker::checker::{CORRECT, Limits, Saved, catch_mistake, omission};
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::format::CORRECT;
+use concord_search::invalid::catch_mistake;
+use concord_search::limits::Limits;
+use concord_search::omission;
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 

@@ -2,8 +2,13 @@
 
 use std::fmt::{self, Debug, Display};
 
-use concord_checker::checker::{Assurance, Induction, Omission, Saved, States, Stop, tell};
-use concord_checker::readable::{MAX_COLUMNS, visible, wrap_list};
+use concord_search::assurance::Assurance;
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::text::{States, tell};
+use concord_search::limits::Stop;
+use concord_search::omission::Omission;
+use concord_search::proof::Induction;
+use concord_search::readable::{MAX_COLUMNS, visible, wrap_list};
 
 use crate::proof::Proof;
 use crate::property::{NO_OVERFLOW, NO_PANIC, Property};

@@ -5,14 +5,21 @@ use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
-use concord_checker::Check;
-use concord_checker::check::{Named, erased_model_with};
-use concord_checker::checker::{
-    self, Assurance, Bounds, CORRECT, Comparison, Counterexample, Drawing, Explanation, Kind,
-    Limits, Notice, Observer, Outcome, Peer, PropertyVerdict, Recheck, Reference, Reproduction,
-    Rerun, Run, Strategy, Suspect, Trial,
+use concord_checker::engine::{
+    Outcome, PropertyVerdict, Recheck, Reference, Run, Strategy, Suspect,
 };
-use concord_checker::registry::{Budget, Claimed, Property, Subject, Variant};
+use concord_checker::graph::Drawing;
+use concord_checker::registry::{
+    Budget, Claimed, Named, Property, Subject, Variant, erased_model_with,
+};
+use concord_checker::{Check, borrowed};
+use concord_search::assurance::{Assurance, Comparison};
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::{CORRECT, Counterexample};
+use concord_search::counterexample::rerun::{Reproduction, Rerun, Trial};
+use concord_search::limits::{Limits, Notice, Observer};
+use concord_search::model::baseline::Peer;
+use concord_search::model::{Bounds, Kind};
 use serde_json::Value as Json;
 
 use crate::execution::Execution;
@@ -172,7 +179,7 @@ impl Subject for Registered {
                     cause: Some(cause),
                 }
             }
-            _ => checker::reproduce(&execution, recorded, explanation),
+            _ => borrowed::reproduce(&execution, recorded, explanation),
         }
     }
 
@@ -229,7 +236,7 @@ fn recheck(report: &Report, property: &str) -> Recheck {
 
 /// The properties are proved together, so one violation leaves the others unknown. Any violation catches a variant.
 fn run_of(proof: &Proof, report: &Report, seconds: f64) -> Run {
-    use checker::Verdict::{Holds, Unknown, Violated};
+    use concord_search::model::Verdict::{Holds, Unknown, Violated};
     let is_proved = report.verdict() == Verdict::Proved;
     let violation = report.violation().map(|saved| &saved.counterexample);
     let properties = report.properties.iter().map(|name| {

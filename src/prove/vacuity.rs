@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use concord_checker::checker::Omission;
+use concord_search::omission::Omission;
 
 use crate::context::{Context, Inputs};
 use crate::property::EQUIVALENT;

@@ -9,7 +9,8 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
-use concord_checker::checker::{Clock, Limits, Stop, abort_check};
+use concord_search::invalid::abort_check;
+use concord_search::limits::{Clock, Limits, Stop};
 
 /// The stack sizes to try. Terms are traversed recursively, but a limit on memory may rule out a large stack.
 const STACK_BYTES: [usize; 3] = [256 << 20, 32 << 20, 8 << 20];

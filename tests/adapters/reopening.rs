@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use concord_adapters::{Database, Error, Schema};
-use concord_systems::merkle::driver::Backend;
+use concord_merkle::driver::Backend;
 
 /// A node's disk.
 pub(crate) struct Reopening<S: Schema> {

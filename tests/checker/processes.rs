@@ -4,9 +4,10 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use concord_checker::check::{Check, Checked};
-use concord_checker::checker::{Disk, Verdict};
 use concord_checker::processes::{Part, Parts, Processes};
+use concord_checker::{Check, Checked};
+use concord_search::disk::Disk;
+use concord_search::model::Verdict;
 use fuzzer::sized;
 use stateright::Model;
 

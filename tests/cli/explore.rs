@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::thread;
 
 use concord::cli::{self, Console};
-use concord::models::registry::System;
+use concord_checker::registry::System;
 
 use crate::support::toys;
 use crate::toy;

@@ -10,7 +10,7 @@ use std::{env, fs};
 use concord::Check;
 use concord::cli::{self, Console};
 use concord::stateright::Model;
-use concord_checker::check::Named;
+use concord_checker::registry::Named;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::io::{Cursor, Write};
 
 use concord::models::SYSTEMS;
-use concord::models::registry::System;
 use concord::systems::replay::{Live, Outcome, Reference, Replayed};
+use concord_checker::registry::System;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::Value;

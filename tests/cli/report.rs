@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use concord::models::registry::System;
+use concord_checker::registry::System;
 use serde_json::Value;
 use tempfile::tempdir;
 

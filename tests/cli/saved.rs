@@ -8,7 +8,7 @@ use common::saved::{self, SAVED};
 use concord::adapters::catalog::MvccStore;
 use concord::adapters::pullsync::ChunkStore;
 use concord::adapters::{Database, StatsTables};
-use concord::processes::Part;
+use concord::advanced::processes::Part;
 use concord::systems::catalog::delta::Delta;
 use concord::systems::catalog::durable::{
     Changes, changes_since, delta_floor, next_route_id, routes_at, snapshot,

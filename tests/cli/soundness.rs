@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use concord::models::check::Named;
 use concord::stateright::Model;
 use concord::{Check, cli, model};
+use concord_checker::registry::Named;
 use serde_json::json;
 
 use crate::schemas::assert_valid;

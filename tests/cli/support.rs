@@ -10,7 +10,7 @@ use anstream::StripStream;
 #[cfg(unix)]
 pub(crate) use common::process::send_signal;
 use concord::cli::{self, Console};
-use concord::models::registry::System;
+use concord_checker::registry::System;
 use serde_json::Value;
 
 use crate::toy;

@@ -2,10 +2,10 @@
 
 #![expect(deprecated, reason = "covers `Family`")]
 
-use concord::models::checker::{Bounds, Checkable, Claim, Fairness, Goal, Mark, MarkKind};
-use concord::models::registry::{
+use concord_checker::registry::{
     Budget, Family, NotExpressible, Origin, Property, Status, Subject, System, Variant,
 };
+use concord_search::model::{Bounds, Checkable, Claim, Fairness, Goal, Mark, MarkKind};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 

@@ -2,7 +2,7 @@
 //!
 //! A value is parsed as JSON if possible, and is otherwise a string. A line that starts with a brace is used verbatim.
 
-use concord_systems::replay::{Outcome, Replayed};
+use concord_trace::{Outcome, Replayed};
 use serde_json::{Map, Value, json};
 
 /// Builds a trace of `system` from steps in the short notation.

@@ -3,7 +3,7 @@
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpStream, ToSocketAddrs};
 
-use concord_systems::counter::transfer::{Incarnation, Version};
+use concord_counter::transfer::{Incarnation, Version};
 
 use crate::served::PATIENCE;
 

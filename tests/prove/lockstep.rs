@@ -1,12 +1,12 @@
 //! Compares the packed and vectorized code of counter nodes with the texts that the proofs cover.
 
+use concord_counter::Direction;
+use concord_counter::keys::{self, Place};
+use concord_counter::transfer::{Entries, Version};
 use concord_proofs::counter::converging::{Counter, Version as Proved};
 use concord_proofs::counter::strings::{Char, slashes};
 use concord_proofs::counter::{merging, naming};
 use concord_prove::prelude::StateBased as _;
-use concord_systems::counter::Direction;
-use concord_systems::counter::keys::{self, Place};
-use concord_systems::counter::transfer::{Entries, Version};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;

@@ -2,8 +2,9 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use concord::models::SYSTEMS;
-use concord::models::checker::{Limits, RerunVerdict};
-use concord::models::registry::{Budget, Subject};
+use concord_checker::registry::{Budget, Subject};
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::limits::Limits;
 
 fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
     let mut models = SYSTEMS.iter().flat_map(|system| (system.models)());

@@ -4,8 +4,11 @@
 use std::sync::OnceLock;
 
 use concord::models::SYSTEMS;
-use concord::models::checker::{Counterexample, Limits, Outcome, Verdict};
-use concord::models::registry::{Budget, Subject};
+use concord_checker::engine::Outcome;
+use concord_checker::registry::{Budget, Subject};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::limits::Limits;
+use concord_search::model::Verdict;
 
 use super::runs::is_preset;
 use super::{check, counterexamples, limits, parallel};

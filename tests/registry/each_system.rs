@@ -1,10 +1,14 @@
 //! The tests that every system gets in a module of its own.
 
-use concord::models::checker::{
-    Counterexample, Disk, Kind, Limits, Process, Reproduction, Run, Trial, Verdict, Walks,
-};
-use concord::models::conformance::{Cases, Log};
-use concord::models::registry::{Budget, CheckOptions, System};
+use concord_checker::engine::{Run, Walks};
+use concord_checker::registry::{Budget, CheckOptions, System};
+use concord_distributed::Process;
+use concord_logs::conformance::{Cases, Log};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::{Reproduction, Trial};
+use concord_search::disk::Disk;
+use concord_search::limits::Limits;
+use concord_search::model::{Kind, Verdict};
 
 use crate::runs::{Checked, checked, correct, counterexamples, limits, samples, targets};
 pub(crate) use crate::second_opinion::stateright_finds_the_same_states_and_verdicts;

@@ -1,9 +1,13 @@
 //! Tests users' invariants on the built-in models: the views tell the truth, and violations replay.
 
 use concord::advanced::Named;
-use concord::models::checker::{Counterexample, Limits, Outcome, Reproduction, Verdict, Walks};
 use concord::models::invariants::{self, Counter, Event, Invariants, View};
-use concord::models::registry::{Budget, Subject as _};
+use concord_checker::engine::{Outcome, Walks};
+use concord_checker::registry::{Budget, Subject as _};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::Reproduction;
+use concord_search::limits::Limits;
+use concord_search::model::Verdict;
 
 use crate::runs::{check, limits};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use concord::models::SYSTEMS;
-use concord::models::checker::Bounds;
-use concord::models::registry::{ListedModel, Listing, Status, Variant};
+use concord_checker::registry::{ListedModel, Listing, Status, Variant};
+use concord_search::model::Bounds;
 use serde_json::Value;
 
 /// Formats the bounds for which `is_shown` returns true.

@@ -33,8 +33,9 @@ use std::fs;
 use std::path::PathBuf;
 
 use concord::models::SYSTEMS;
-use concord::models::checker::{Counterexample, Kind};
-use concord::models::registry::{Budget, Listing, Subject};
+use concord_checker::registry::{Budget, Listing, Subject};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::model::Kind;
 use mimalloc::MiMalloc;
 
 use runs::{Checked, check, is_preset, limits};

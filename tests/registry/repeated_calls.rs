@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use concord::models::SYSTEMS;
-use concord::models::checker::{Limits, Walks};
-use concord::models::conformance::Cases;
-use concord::models::registry::{Budget, Subject};
+use concord_checker::engine::Walks;
+use concord_checker::registry::{Budget, Subject};
+use concord_logs::conformance::Cases;
+use concord_search::limits::Limits;
 use serde_json::Value;
 
 const SEED: u64 = 1;

@@ -1,8 +1,11 @@
 //! Tests the bound `replicas` of the models of the current cores.
 
-use concord::models::checker::{Limits, Reproduction, Verdict, Walks};
-use concord::models::registry::{Budget, Subject};
 use concord::models::{SYSTEMS, walks};
+use concord_checker::engine::Walks;
+use concord_checker::registry::{Budget, Subject};
+use concord_search::counterexample::rerun::Reproduction;
+use concord_search::limits::Limits;
+use concord_search::model::Verdict;
 
 use crate::runs::{check, limits};
 

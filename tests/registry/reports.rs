@@ -5,10 +5,15 @@ use std::io;
 
 use concord::cli::{Console, exit, run};
 use concord::models::SYSTEMS;
-use concord::models::checker::{
-    Bounds, Counterexample, Drawing, Explanation, Limits, Observer, Outcome, Peer, Rerun, Trial,
-};
-use concord::models::registry::{Budget, Claimed, Property, Subject, System, Variant};
+use concord_checker::engine::Outcome;
+use concord_checker::graph::Drawing;
+use concord_checker::registry::{Budget, Claimed, Property, Subject, System, Variant};
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::{Rerun, Trial};
+use concord_search::limits::{Limits, Observer};
+use concord_search::model::Bounds;
+use concord_search::model::baseline::Peer;
 use serde_json::Value;
 
 use crate::runs::{check, checked};

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::{env, fs};
 
-use concord::models::registry::{Property, Subject, System};
 use concord::models::{SYSTEMS, walks};
+use concord_checker::registry::{Property, Subject, System};
 
 const REPORT: &str = "reports/requirements.md";
 const HEADING: &str = "# Requirements

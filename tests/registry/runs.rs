@@ -3,8 +3,11 @@
 use std::sync::{LazyLock, OnceLock};
 
 use concord::models::SYSTEMS;
-use concord::models::checker::{Counterexample, Kind, Limits, Outcome};
-use concord::models::registry::{Budget, Subject, System, Variant};
+use concord_checker::engine::Outcome;
+use concord_checker::registry::{Budget, Subject, System, Variant};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::limits::Limits;
+use concord_search::model::Kind;
 use serde_json::Value;
 
 use crate::parallel;

@@ -1,7 +1,8 @@
 //! Compares each search with stateright's own checker: one model of each system by default, and all in the full suite.
 
-use concord::models::checker::{Kind, Run};
-use concord::models::registry::{Budget, Subject, System};
+use concord_checker::engine::Run;
+use concord_checker::registry::{Budget, Subject, System};
+use concord_search::model::Kind;
 
 use crate::runs::{Checked, check, correct, limits};
 

@@ -1,8 +1,10 @@
 //! Tests the sampled models. `reports::check_passes_all_built_in_models` takes their whole samples.
 
-use concord::models::checker::{Counterexample, Judgement, Reproduction, Rerun, Walks};
-use concord::models::registry::{Budget, Subject as _, System};
 use concord::models::{SYSTEMS, counter, walks};
+use concord_checker::engine::{Judgement, Walks};
+use concord_checker::registry::{Budget, Subject as _, System};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::{Reproduction, Rerun};
 
 use crate::runs::limits;
 

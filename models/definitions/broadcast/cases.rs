@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-pub use concord_systems::broadcast::call::Choice;
-use concord_systems::broadcast::machine::StateLayout as _;
+pub use concord_broadcast::call::Choice;
+use concord_broadcast::machine::StateLayout as _;
 use stateright::Model as _;
 
 use super::program;

@@ -1,6 +1,6 @@
 //! Explains violations of the broadcaster's properties, with the offending values.
 
-use concord_systems::broadcast::machine::{Call, CallId, Input, Output, StateLayout as _};
+use concord_broadcast::machine::{Call, CallId, Input, Output, StateLayout as _};
 
 use crate::predicates::last_step;
 use crate::violation::joined;

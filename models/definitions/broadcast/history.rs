@@ -1,11 +1,10 @@
 //! The history variables of the broadcaster's properties: the fate of every message, and the effects of the last step.
 
-use concord_systems::broadcast::call::{NextStep, ReceiveStep};
-use concord_systems::broadcast::machine::{Call, CallId, Output, StateLayout as _};
-use concord_systems::broadcast::{Dequeued, Receipt, Stop};
+use concord_broadcast::call::{NextStep, ReceiveStep};
+use concord_broadcast::machine::{Call, CallId, Output, StateLayout as _};
+use concord_broadcast::{Dequeued, Receipt, Stop};
+use concord_checker::processes::{Part, Parts};
 use serde::Serialize;
-
-use crate::processes::{Part, Parts};
 
 use super::oracle::{self, Event, Fate};
 use super::state::State;

@@ -12,17 +12,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
 
-use concord_systems::broadcast::call::Reason;
-use concord_systems::broadcast::shell::Signal;
-use concord_systems::broadcast::{Broadcaster, Counts, Dequeued, Inbox, PubSub, Stop, TOPIC};
+use concord_broadcast::call::Reason;
+use concord_broadcast::shell::Signal;
+use concord_broadcast::{Broadcaster, Counts, Dequeued, Inbox, PubSub, Stop, TOPIC};
+use concord_checker::registry::Precompiled;
+use concord_search::model::Checkable;
+use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::scenarios::TWO;
-use crate::checker::Checkable;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
-use crate::readable;
-use crate::registry::Precompiled;
 
 /// Returns the model `broadcast/inbox`.
 #[inline]

@@ -20,11 +20,11 @@ pub mod walks;
 
 use std::num::NonZeroU64;
 
-use crate::check::Check;
-use crate::checker::Checkable;
-use crate::registry::{Budget, Precompiled};
 use crate::view::{Broadcast, Observable};
 
+use concord_checker::Check;
+use concord_checker::registry::{Budget, Precompiled};
+use concord_search::model::Checkable;
 use properties::properties;
 use scenarios::{ONE, TWO};
 use variants::{dropped_with_room, unfair};

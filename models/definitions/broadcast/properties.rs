@@ -2,11 +2,11 @@
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::Stop;
-use concord_systems::broadcast::call::{Next, NextStep, ReceiveStep};
-use concord_systems::broadcast::machine::{Call, CallId, StateLayout as _};
+use concord_broadcast::Stop;
+use concord_broadcast::call::{Next, NextStep, ReceiveStep};
+use concord_broadcast::machine::{Call, CallId, StateLayout as _};
+use concord_search::model::{Fairness, Stated};
 
-use crate::checker::{Fairness, Stated};
 use crate::predicates::invariant;
 
 use super::causes;
@@ -17,7 +17,7 @@ use super::threads::{End, Process, Threads};
 /// The indices of the consumer threads in every model.
 const CONSUMERS: [CallId; 2] = [0, 1];
 
-type Claim = crate::checker::Claim<Threads>;
+type Claim = concord_search::model::Claim<Threads>;
 
 /// Declares the invariant that the history never records a fact.
 macro_rules! never {

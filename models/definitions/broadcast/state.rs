@@ -3,17 +3,16 @@
 use std::fmt;
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::Channel;
-use concord_systems::broadcast::call::{Abort, Next};
-use concord_systems::broadcast::machine::{Call, CallId, StateLayout};
+use concord_broadcast::Channel;
+use concord_broadcast::call::{Abort, Next};
+use concord_broadcast::machine::{Call, CallId, StateLayout};
+use concord_checker::processes::{Part, Parts};
 use serde::{Serialize, Serializer};
-
-use crate::processes::{Part, Parts};
 
 use super::scenarios;
 use super::threads::Program;
 
-/// The broadcaster's state. It has the debug and JSON forms of [`concord_systems::broadcast::machine::State`] and runs the same
+/// The broadcaster's state. It has the debug and JSON forms of [`concord_broadcast::machine::State`] and runs the same
 /// code.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct State {

@@ -7,18 +7,18 @@ use std::collections::VecDeque;
 use std::mem;
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::call::{Choice, Progress, Reason, Receive};
-use concord_systems::broadcast::machine::{Call, CallId, Input, Output, State};
-use concord_systems::broadcast::{Counts, Dequeued, Receipt, Stop};
-use concord_systems::machine::Machine as _;
+use concord_base::machine::Machine as _;
+use concord_broadcast::call::{Choice, Progress, Reason, Receive};
+use concord_broadcast::machine::{Call, CallId, Input, Output, State};
+use concord_broadcast::{Counts, Dequeued, Receipt, Stop};
+use concord_checker::registry::Precompiled;
+use concord_search::model::Checkable;
+use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::checker::Checkable;
 use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
-use crate::readable;
-use crate::registry::Precompiled;
 
 /// Returns the model `broadcast/steps`.
 #[inline]

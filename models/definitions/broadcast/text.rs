@@ -1,11 +1,10 @@
 //! Implements `Checkable` for the threads: bounds, action kinds, and the display of steps and states.
 
-use concord_systems::broadcast::call::{Choice, NextStep, ReceiveStep};
-use concord_systems::broadcast::machine::{Broadcast, Call as InCall, CallId, StateLayout as _};
+use concord_broadcast::call::{Choice, NextStep, ReceiveStep};
+use concord_broadcast::machine::{Broadcast, Call as InCall, CallId, StateLayout as _};
+use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
+use concord_search::readable;
 use serde_json::Value;
-
-use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
-use crate::readable;
 
 use super::oracle::{self, Fate};
 use super::properties;
@@ -31,7 +30,7 @@ impl Checkable for Threads {
             let calls = self.programs.iter().flat_map(|program| &program.calls);
             calls.filter(|call| is(call)).count() as u64
         };
-        checker::bounds([
+        model::bounds([
             ("capacity", self.capacity.get()),
             ("pending", self.pending.len() as u64),
             ("threads", self.programs.len() as u64),
@@ -140,7 +139,7 @@ impl Checkable for Threads {
     }
 
     fn claims(&self) -> Vec<Claim<Self>> {
-        checker::claims(properties::properties(self))
+        model::claims(properties::properties(self))
     }
 }
 

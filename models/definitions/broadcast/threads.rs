@@ -3,16 +3,16 @@
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::Stop;
-use concord_systems::broadcast::call::{Choice, Choices, NextStep, Reason, ReceiveStep};
-use concord_systems::broadcast::machine::{
+use concord_broadcast::Stop;
+use concord_broadcast::call::{Choice, Choices, NextStep, Reason, ReceiveStep};
+use concord_broadcast::machine::{
     Broadcast, Call as InCall, CallId, Input, Output, StateLayout as _,
 };
+use concord_checker::processes::{Part, Parts, Processes};
+use concord_search::model::{Checkable as _, safety};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
-use crate::checker::{self, Checkable as _};
-use crate::processes::{Part, Parts, Processes};
 use crate::rounds::Rounds;
 
 use super::history::History;
@@ -374,7 +374,7 @@ impl Model for Threads {
     }
 
     fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&self.claims())
+        safety(&self.claims())
     }
 }
 

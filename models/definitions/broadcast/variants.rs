@@ -1,9 +1,8 @@
 //! The broadcaster's variants, which are faults of the model's driver. Bugs of the core are patches.
 
-use concord_systems::broadcast::call::ReceiveStep;
-use concord_systems::broadcast::machine::{Call, CallId, Output, StateLayout};
-
-use crate::registry::{Status, VariantOf};
+use concord_broadcast::call::ReceiveStep;
+use concord_broadcast::machine::{Call, CallId, Output, StateLayout};
+use concord_checker::registry::{Status, VariantOf};
 
 use super::threads::Threads;
 

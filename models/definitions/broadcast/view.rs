@@ -1,6 +1,6 @@
 //! The view of threads that share a broadcaster.
 
-use concord_systems::broadcast::machine::StateLayout as _;
+use concord_broadcast::machine::StateLayout as _;
 
 use super::oracle::{self, Fate};
 use super::{Action, Call, Process, Threads};

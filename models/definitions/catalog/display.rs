@@ -1,11 +1,11 @@
 //! Formats keys, routes, deltas and engines for counterexamples.
 
-use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::{Engine, Route, RouteState};
+use concord_catalog::delta::{Change, Delta};
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::{Engine, Route, RouteState};
+use concord_search::readable;
 use serde_json::Value;
 
-use crate::readable;
 use crate::violation::braced;
 
 pub(super) fn key(key: &[u8]) -> String {

@@ -1,7 +1,7 @@
 //! Answers questions about a list of routes by a linear scan.
 
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::{Route, RouteState};
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::{Route, RouteState};
 
 /// Returns whether a half-open range contains the key.
 pub(super) fn contains(start: &[u8], end: Option<&[u8]>, key: &[u8]) -> bool {

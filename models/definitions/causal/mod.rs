@@ -7,12 +7,13 @@ pub mod reference;
 pub(crate) mod text;
 pub mod world;
 
-use concord_systems::causal::replay::{Profile, Settings, Strategies};
-use concord_systems::causal::{Clock, Group, Node};
+use concord_causal::replay::{Profile, Settings, Strategies};
+use concord_causal::{Clock, Group, Node};
 
 /// Returns the settings of each correct node in a group of `members`, whose clock entries all start at `initial`.
 fn settings(members: usize, initial: u64) -> impl Iterator<Item = Settings> {
-    let names = (0..members as u8).map(|node| crate::cluster::letter(node).to_string().into());
+    let names =
+        (0..members as u8).map(|node| concord_checker::cluster::letter(node).to_string().into());
     let group = Group::new(names).expect("letters are distinct legal names");
     (0..members as u16).map(move |me| Settings {
         profile: Profile::Framed,

@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use concord_systems::causal::Name;
-use concord_systems::causal::framed::Operation as Framed;
-use concord_systems::causal::orset::{Contents, Pair};
-use concord_systems::causal::replay::text::{Action, Triple};
-use concord_systems::causal::replay::{Message, Operation, Set, Sets};
+use concord_causal::Name;
+use concord_causal::framed::Operation as Framed;
+use concord_causal::orset::{Contents, Pair};
+use concord_causal::replay::text::{Action, Triple};
+use concord_causal::replay::{Message, Operation, Set, Sets};
 
 /// The key of an OR-set element: the set that contains it, and its value and tag.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -1,8 +1,7 @@
 //! Formats the names of nodes and messages.
 
-use concord_systems::causal::{MessageId, Node};
-
-use crate::cluster::letter;
+use concord_causal::{MessageId, Node};
+use concord_checker::cluster::letter;
 
 /// Returns a node's letter.
 pub(super) fn name(node: Node) -> char {

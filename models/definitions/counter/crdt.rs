@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::process::{MemoryStore, Process};
-use concord_systems::counter::transfer::{Config, Entries, Message, Origin, Reply};
-use concord_systems::counter::{Direction, Generation};
+use concord_checker::cluster::letter;
+use concord_checker::crdt::{Convergence, ConvergenceModel, Delivery, Replicated, spec};
+use concord_checker::registry::{Budget, Precompiled, VariantOf};
+use concord_counter::process::{MemoryStore, Process};
+use concord_counter::transfer::{Config, Entries, Message, Origin, Reply};
+use concord_counter::{Direction, Generation};
+use concord_search::model::Checkable;
 
 use super::host::{self, RUNS};
-use crate::checker::Checkable;
-use crate::cluster::letter;
-use crate::crdt::{Convergence, ConvergenceModel, Delivery, Replicated, spec};
-use crate::registry::{Budget, Precompiled, VariantOf};
 use crate::rounds::Rounds;
 
 const KEY: &str = "k";

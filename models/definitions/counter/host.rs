@@ -4,13 +4,13 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::process::{Budget, Flush, Incoming, MemoryStore, Options, Process};
-use concord_systems::counter::shell::Live;
-use concord_systems::counter::transfer::{
+use concord_base::map::SortedMap;
+use concord_counter::process::{Budget, Flush, Incoming, MemoryStore, Options, Process};
+use concord_counter::shell::Live;
+use concord_counter::transfer::{
     Config, Entries, Incarnation, Message, Origin, Replica, Reply, Version,
 };
-use concord_systems::counter::{DataKey, Direction};
-use concord_systems::map::SortedMap;
+use concord_counter::{DataKey, Direction};
 use serde::Serialize;
 
 pub(crate) const RUNS: &str = "a store in memory does not fail, and no generation has two writers";

@@ -2,13 +2,13 @@
 
 use std::fmt::{self, Display};
 
-use concord_systems::pullsync::{Gap, IntervalSet};
+use concord_checker::cluster::letter;
+use concord_checker::registry::Precompiled;
+use concord_pullsync::{Gap, IntervalSet};
+use concord_search::model::{Checkable, Mark, MarkKind};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::checker::{Checkable, Mark, MarkKind};
-use crate::cluster::letter;
-use crate::registry::Precompiled;
 use crate::view::{Events, Pullsync, Reader};
 use crate::world::sequences::{self, Sequenced};
 use crate::world::{Condition, Requirement, Violation, Witnessed, World, require};

@@ -1,11 +1,13 @@
 //! Explains violations of the statistics' properties. The state records only a flag, so the values are recomputed from
 //! the counterexample.
 
-use concord_systems::stats::replay::State;
-use concord_systems::stats::space::Small;
-use concord_systems::stats::{Op, Returns};
+use concord_checker::cluster::{
+    Action, ActionOf, Effect, Event, Protocol as _, Publications, letter, token,
+};
+use concord_stats::replay::State;
+use concord_stats::space::Small;
+use concord_stats::{Op, Returns};
 
-use crate::cluster::{Action, ActionOf, Effect, Event, Protocol as _, Publications, letter, token};
 use crate::merkle::{changed_writer, fall_text, fallen_entries};
 use crate::predicates::{at_some_node, call_with, image, last_step, node_name};
 use crate::rounds::Rounds;

@@ -1,11 +1,10 @@
 //! Displays counters, calls and a node's local records with decoded ids.
 
-use concord_systems::stats::Stat;
-use concord_systems::stats::disk::Local;
-use concord_systems::stats::space::Small;
+use concord_search::readable;
+use concord_stats::Stat;
+use concord_stats::disk::Local;
+use concord_stats::space::Small;
 use serde_json::Value;
-
-use crate::readable;
 
 /// Names a counter of the cluster models, such as `likes of t1`.
 pub(super) fn counter_text((stat, id): (Stat, u8)) -> String {

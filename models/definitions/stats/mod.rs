@@ -10,15 +10,15 @@ mod properties;
 mod protocol;
 mod variants;
 
-use concord_systems::stats::Op;
-use concord_systems::stats::replay::strategy::Strategies;
-use concord_systems::stats::space::Layout;
+use concord_checker::Check;
+use concord_checker::cluster::ClusterBounds;
+use concord_checker::registry::{Budget, Precompiled};
+use concord_search::model::{Checkable, claims};
+use concord_stats::Op;
+use concord_stats::replay::strategy::Strategies;
+use concord_stats::space::Layout;
 
-use crate::check::Check;
-use crate::checker::{Checkable, claims};
-use crate::cluster::ClusterBounds;
 use crate::merkle::pair;
-use crate::registry::{Budget, Precompiled};
 
 use properties::Cluster;
 

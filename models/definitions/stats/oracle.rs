@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use concord_systems::merkle::Disk;
-use concord_systems::stats::space::Small;
-use concord_systems::stats::{Op, Returns, Stat};
+use concord_merkle::Disk;
+use concord_stats::space::Small;
+use concord_stats::{Op, Returns, Stat};
 use serde::Serialize;
 
 /// An operation that a user performed at one node.

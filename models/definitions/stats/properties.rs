@@ -1,14 +1,14 @@
 //! The properties of a cluster of tweet statistics.
 
-use concord_systems::merkle::Disk as Store;
-use concord_systems::stats::disk::Disk;
-use concord_systems::stats::replay::State;
-use concord_systems::stats::space::{Small, SmallKey};
-use concord_systems::stats::{Op, Stat};
+use concord_checker::cluster;
+use concord_merkle::Disk as Store;
+use concord_search::model::{Fairness, Stated};
+use concord_stats::disk::Disk;
+use concord_stats::replay::State;
+use concord_stats::space::{Small, SmallKey};
+use concord_stats::{Op, Stat};
 
 use crate::assumptions::{no_cut_link, no_disk_loss};
-use crate::checker::{Fairness, Stated};
-use crate::cluster;
 use crate::merkle::{self, Replicated, agree, at_rest, count_text};
 use crate::predicates::{
     Crashed, all_returned, at_some_node, crashed, crashes_reached, fairness_if, invariant,
@@ -22,7 +22,7 @@ use super::{NESTED, TWEET, causes, oracle};
 
 /// The cluster model instantiated with the tweet statistics protocol.
 pub(super) type Cluster = cluster::Cluster<Stats>;
-type Claim = crate::checker::Claim<Cluster>;
+type Claim = concord_search::model::Claim<Cluster>;
 pub(super) type GlobalState = cluster::State<Stats>;
 
 /// Counters that workloads use.

@@ -2,20 +2,23 @@
 
 use std::sync::Arc;
 
-use concord_systems::machine::Machine as _;
-use concord_systems::merkle::{self, Block, Fetched, Image as _, Patience, SortedMap, SortedSet};
-use concord_systems::stats::disk::{Disk, Write};
-use concord_systems::stats::replay::strategy::Strategies;
-use concord_systems::stats::replay::{CallId, Input, Output, State};
-use concord_systems::stats::space::{Layout, Small, SmallKey};
-use concord_systems::stats::{Failure, Op, Returns, Stat};
+use concord_base::machine::Machine as _;
+use concord_checker::cluster::{
+    Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing, letter,
+};
+use concord_merkle as merkle;
+use concord_merkle::{Block, Fetched, Image as _, Patience, SortedMap, SortedSet};
+use concord_search::readable;
+use concord_stats::disk::{Disk, Write};
+use concord_stats::replay::strategy::Strategies;
+use concord_stats::replay::{CallId, Input, Output, State};
+use concord_stats::space::{Layout, Small, SmallKey};
+use concord_stats::{Failure, Op, Returns, Stat};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing, letter};
 use crate::merkle::{count_text, fallen_entries};
 use crate::predicates::writes;
-use crate::readable;
 use crate::violation::joined;
 
 use super::display::{self, counter_text};

@@ -1,11 +1,10 @@
 //! The variants of the statistics: defects of upstream, and faults that its design cannot tolerate.
 
-use concord_systems::merkle::strategy::LocalWrite;
-use concord_systems::stats::replay::strategy::{Calls, LikeResult, QueryFailure, Strategies};
-use concord_systems::stats::space::{Isolation, Layout};
-
-use crate::cluster::ClientProgram;
-use crate::registry::{Status, VariantOf};
+use concord_checker::cluster::ClientProgram;
+use concord_checker::registry::{Status, VariantOf};
+use concord_merkle::strategy::LocalWrite;
+use concord_stats::replay::strategy::{Calls, LikeResult, QueryFailure, Strategies};
+use concord_stats::space::{Isolation, Layout};
 
 use super::properties::Cluster;
 use super::protocol::Identities;

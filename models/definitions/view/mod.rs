@@ -9,8 +9,8 @@ use std::hash::Hash;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use crate::checker::Checkable;
-use crate::cluster::letter;
+use concord_checker::cluster::letter;
+use concord_search::model::Checkable;
 use event::Counts;
 
 pub use event::{Event, Events};

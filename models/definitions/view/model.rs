@@ -7,14 +7,15 @@ use std::fmt::{self, Debug};
 use std::panic::resume_unwind;
 use std::sync::Arc;
 
+use concord_checker::Check;
+use concord_checker::cluster::letter;
+use concord_search::model::{Bound, Bounds, Checkable, Claim, Lane, Mark};
+use concord_search::panics::catch_panic;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 use stateright::Model;
 
 use super::{Event, Events, Observable, View};
-use crate::check::Check;
-use crate::checker::{Bound, Bounds, Checkable, Claim, Lane, Mark, catch_panic};
-use crate::cluster::letter;
 use crate::violation::joined;
 
 /// The property that fails if an execution ends early, because the user's properties then see less than they should.

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 use std::sync::Arc;
 
-use concord_systems::catalog::Engine;
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::causal::replica::{MessageId, Store};
-use concord_systems::counter::keys::saturate;
+use concord_catalog::Engine;
+use concord_catalog::engine::EngineRoute;
+use concord_causal::replica::{MessageId, Store};
+use concord_counter::keys::saturate;
 
 use super::Reader;
 use crate::catalog::display::view;

@@ -12,11 +12,11 @@ use std::fmt::{Debug, Display};
 use std::hash::Hash;
 use std::ops::RangeInclusive;
 
+use concord_search::model::{Bound, Mark};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::checker::{Bound, Mark};
 use crate::comparisons::{self, Comparisons};
 use crate::view::{Events, Reader, Reading};
 

@@ -2,14 +2,14 @@
 
 use std::fmt::{self, Debug};
 
+use concord_checker::Check;
+use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Mark};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 use stateright::Model;
 
 use super::preset::Progress;
 use super::{Requirement, Setup, Violation, Witnessed, World};
-use crate::check::Check;
-use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
 use crate::comparisons::Agreement;
 use crate::view::{Events, Observable, Reader, View};
 
@@ -185,7 +185,7 @@ impl<W: World> Model for Explored<W> {
 impl<W: World> Checkable for Explored<W> {
     fn bounds(&self) -> Bounds {
         let sizes = self.setup.sizes.iter();
-        let bounds = checker::bounds(sizes.map(|(size, value)| (size.name, *value)));
+        let bounds = model::bounds(sizes.map(|(size, value)| (size.name, *value)));
         self.setup.comparisons.add_to(bounds)
     }
 

@@ -10,10 +10,11 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use concord_checker::Check;
+use concord_checker::registry::{Budget, Precompiled, Variant, VariantOf};
+
 use super::model::{Explored, Schedule, State};
 use super::{Requirement, Setup, Size, World};
-use crate::check::Check;
-use crate::registry::{Budget, Precompiled, Variant, VariantOf};
 use crate::view::Observable;
 
 /// The budgets of every world. Those of its [faults](Searched::FAULTS) follow in [`Progress::left`].

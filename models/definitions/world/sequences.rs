@@ -1,9 +1,10 @@
 //! Searches every sequence of calls that a world offers. This suits a world without a protocol, whose states are paths.
 
+use concord_checker::registry::{Budget, Precompiled};
+use concord_search::model::Checkable;
+
 use super::model::{Explored, Schedule, State};
 use super::{Requirement, Setup, Size, World};
-use crate::checker::Checkable;
-use crate::registry::{Budget, Precompiled};
 
 /// The bound that lengthens each sequence.
 const EXTRA_CALLS: &str = "extra_calls";

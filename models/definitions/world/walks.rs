@@ -4,13 +4,14 @@
 
 use std::hash::{BuildHasher as _, Hash};
 
+use concord_checker::Check;
+use concord_checker::engine::Walks;
+use concord_checker::registry::{Precompiled, Variant, VariantOf};
+use concord_search::model::Checkable;
 use foldhash::quality::FixedState;
 
 use super::model::{Explored, Schedule, State};
 use super::{Setup, Size, World};
-use crate::check::Check;
-use crate::checker::{Checkable, Walks};
-use crate::registry::{Precompiled, Variant, VariantOf};
 use crate::view::Observable;
 
 /// A world that `check` samples.

@@ -3,7 +3,7 @@
 //! Decoding accepts only the output of encoding, and never panics.
 
 use bytes::Bytes;
-use concord_systems::catalog::store::rules::Version;
+use concord_catalog::store::rules::Version;
 
 /// The first byte of a record that marks a deletion.
 const TOMBSTONE: u8 = 0;

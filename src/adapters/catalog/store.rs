@@ -10,10 +10,10 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use bytes::Bytes;
-use concord_systems::catalog::store::rules::{self, Version};
-use concord_systems::catalog::store::summary::{Summary, TableId, TableInfo};
-use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation, Pair};
-use concord_systems::catalog::{Error as StoreError, Level, Store, keys};
+use concord_catalog::store::rules::{self, Version};
+use concord_catalog::store::summary::{Summary, TableId, TableInfo};
+use concord_catalog::store::{CommitAt, KeyRange, Mutation, Pair};
+use concord_catalog::{Error as StoreError, Level, Store, keys};
 use data_encoding::HEXLOWER;
 use redb::{
     AccessGuard, Durability, ReadOnlyTable, ReadTransaction, ReadableDatabase, ReadableTable,

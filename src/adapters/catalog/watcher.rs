@@ -6,10 +6,10 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use concord_systems::catalog::durable::Syncing;
-use concord_systems::catalog::limits::{DEFAULT_BATCH, DEFAULT_INTERVAL};
-use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::{Error, Settings, Store};
+use concord_catalog::durable::Syncing;
+use concord_catalog::limits::{DEFAULT_BATCH, DEFAULT_INTERVAL};
+use concord_catalog::shell::SharedEngine;
+use concord_catalog::{Error, Settings, Store};
 
 /// The settings of a [`Watcher`].
 #[derive(Clone, Copy, Debug)]

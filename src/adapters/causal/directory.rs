@@ -6,7 +6,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
-use concord_systems::causal::process::{Directory, copy_in_place, layout};
+use concord_causal::process::{Directory, copy_in_place, layout};
 
 use super::error::StoreError;
 use crate::database::file::{create_folder, sync_folder};

@@ -2,8 +2,8 @@
 
 use std::io;
 
-use concord_systems::causal::process;
-use concord_systems::causal::replica::UpdateError;
+use concord_causal::process;
+use concord_causal::replica::UpdateError;
 use thiserror::Error;
 
 use crate::ClusterError;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::process::checkpoint;
-use concord_systems::causal::replica::journal::{Format, seal};
-use concord_systems::causal::replica::{Replica, Store};
-use concord_systems::causal::{Clock, FramedRequest, Group, Name, Node, Settings};
+use concord_causal::process::checkpoint;
+use concord_causal::replica::journal::{Format, seal};
+use concord_causal::replica::{Replica, Store};
+use concord_causal::{Clock, FramedRequest, Group, Name, Node, Settings};
 
 fn settings() -> Settings {
     Settings::new(Group::new(["a", "b"].map(Name::new)).unwrap(), Node(0))

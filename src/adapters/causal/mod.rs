@@ -19,7 +19,7 @@ mod verify;
 
 pub use certificates::{Authority, CertificateError, Certified, write_certificates};
 #[doc(inline)]
-pub use concord_systems::causal::process::Directory;
+pub use concord_causal::process::Directory;
 pub use directory::Folder;
 pub use error::StoreError;
 pub use node::{

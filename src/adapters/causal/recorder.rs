@@ -14,10 +14,10 @@ use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
-use concord_systems::causal::process::Position;
-use concord_systems::causal::replica::Replica;
-use concord_systems::causal::{Settings, trace};
-use concord_systems::replay::Answer;
+use concord_causal::process::Position;
+use concord_causal::replica::Replica;
+use concord_causal::{Settings, trace};
+use concord_trace::Answer;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

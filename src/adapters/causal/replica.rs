@@ -5,15 +5,13 @@ use std::mem;
 use std::path::Path;
 use std::sync::Arc;
 
-use concord_systems::causal::process::recovery::{self, Recovered, Source};
-use concord_systems::causal::process::{
-    Append, Directory, Environment, Parameters, Position, Stepped,
-};
-use concord_systems::causal::replica::transfer::{Connection, Packet, Transfers};
-use concord_systems::causal::replica::{Commit, Replica, UpdateError};
-use concord_systems::causal::trace::{self, Call, Look};
-use concord_systems::causal::{FramedRequest, Node, Process, Settings, SubmitError, Submitted};
-use concord_systems::replay::Answer;
+use concord_causal::process::recovery::{self, Recovered, Source};
+use concord_causal::process::{Append, Directory, Environment, Parameters, Position, Stepped};
+use concord_causal::replica::transfer::{Connection, Packet, Transfers};
+use concord_causal::replica::{Commit, Replica, UpdateError};
+use concord_causal::trace::{self, Call, Look};
+use concord_causal::{FramedRequest, Node, Process, Settings, SubmitError, Submitted};
+use concord_trace::Answer;
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
@@ -67,7 +65,7 @@ impl Options {
 ///
 /// ```
 /// use concord_adapters::causal::{DurableReplica, Folder};
-/// use concord_systems::causal::{FramedRequest, Group, Node, Settings};
+/// use concord_causal::{FramedRequest, Group, Node, Settings};
 ///
 /// # let home = tempfile::tempdir()?;
 /// let settings = Settings::new(Group::new(["a".into(), "b".into()])?, Node(0));

@@ -5,10 +5,10 @@ use std::io::{self, Read, Write};
 use std::net::TcpStream;
 
 use bytes::Bytes;
-use concord_systems::causal::Group;
-use concord_systems::causal::framed::{self, Fragment};
-use concord_systems::causal::replica::UpdateError;
-use concord_systems::causal::replica::transfer::Packet;
+use concord_causal::Group;
+use concord_causal::framed::{self, Fragment};
+use concord_causal::replica::UpdateError;
+use concord_causal::replica::transfer::Packet;
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
 use crate::ClusterName;

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use concord_systems::causal::process::layout::{self, CHECKPOINT};
-use concord_systems::causal::process::recovery::{self, CHECKPOINT_RECORDS};
-use concord_systems::causal::process::{Directory, Parameters, checkpoint};
+use concord_causal::process::layout::{self, CHECKPOINT};
+use concord_causal::process::recovery::{self, CHECKPOINT_RECORDS};
+use concord_causal::process::{Directory, Parameters, checkpoint};
 
 use super::directory::Folder;
 use super::error::{StoreError, described};

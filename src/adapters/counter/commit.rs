@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use concord_systems::counter::process::Flush;
-use concord_systems::counter::shell::{Counted, GroupCommit};
+use concord_counter::process::Flush;
+use concord_counter::shell::{Counted, GroupCommit};
 use thiserror::Error;
 
 use super::engine::Engine;

@@ -2,7 +2,7 @@
 
 use std::ops::{Deref, DerefMut};
 
-use concord_systems::counter::process::Process;
+use concord_counter::process::Process;
 
 use super::publication::Publication;
 use super::storage::Storage;

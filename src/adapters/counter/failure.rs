@@ -1,8 +1,8 @@
 //! The errors of a counter, which say whether the failed call was applied.
 
 #[doc(inline)]
-pub use concord_systems::counter::process::Applied;
-use concord_systems::counter::{KeyError, process};
+pub use concord_counter::process::Applied;
+use concord_counter::{KeyError, process};
 use thiserror::Error;
 
 use crate::cluster::ClusterError;

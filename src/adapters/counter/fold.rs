@@ -1,6 +1,6 @@
 //! Applies the counter's log records to its tables, after a crash or while a damaged store is rebuilt.
 
-use concord_systems::counter::transfer::Replay;
+use concord_counter::transfer::Replay;
 use redb::WriteTransaction;
 
 use super::{migration, tables};

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use concord_systems::counter::Generation;
-use concord_systems::merkle::driver::Backend as _;
+use concord_counter::Generation;
+use concord_merkle::driver::Backend as _;
 
 use super::failure::OpenError;
 use super::tables::Store;

@@ -1,6 +1,6 @@
 //! Divides the memory of a counter between its process, its database and its queues (CTR-36).
 
-use concord_systems::counter::process::Budget;
+use concord_counter::process::Budget;
 
 /// The maximum memory for per-key data, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

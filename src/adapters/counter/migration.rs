@@ -5,10 +5,10 @@
 
 pub(super) mod actions;
 
-use concord_systems::counter::keys::Text;
-use concord_systems::counter::transfer::{Entries, Version};
-use concord_systems::merkle::driver::Backend as _;
-use concord_systems::merkle::value;
+use concord_counter::keys::Text;
+use concord_counter::transfer::{Entries, Version};
+use concord_merkle::driver::Backend as _;
+use concord_merkle::value;
 use redb::{ReadTransaction, ReadableTable as _, TableDefinition, WriteTransaction};
 
 use super::tables::{self, Snapshot, Store};

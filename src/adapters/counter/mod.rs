@@ -1,6 +1,6 @@
 //! The replicated counter, made durable in an embedded database.
 //!
-//! [`SharedCounter`] runs a [`Process`](concord_systems::counter::process::Process) for all threads of a program, and a
+//! [`SharedCounter`] runs a [`Process`](concord_counter::process::Process) for all threads of a program, and a
 //! [`Node`] also replicates it with peers.
 
 mod commit;
@@ -21,7 +21,7 @@ mod ticket;
 mod writer;
 
 pub use commit::CommitError;
-pub use concord_systems::counter::process::{Cursor, Page};
+pub use concord_counter::process::{Cursor, Page};
 pub use failure::{Applied, CallError, OpenError};
 pub use node::{
     Config, Event, Limits, Node, NodeError, Options, PostError, Posts, RequestError, Requests,

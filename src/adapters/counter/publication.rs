@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use concord_systems::counter::transfer::Sweep;
+use concord_counter::transfer::Sweep;
 
 use super::engine::Engine;
 use super::failure::CallError;

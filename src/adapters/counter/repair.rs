@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use concord_systems::counter::transfer::{KeyRange, Rebuild, Replay};
-use concord_systems::merkle::driver::Backend as _;
+use concord_counter::transfer::{KeyRange, Rebuild, Replay};
+use concord_merkle::driver::Backend as _;
 use redb::{
     ReadableTable as _, TableDefinition, TableError, TableHandle as _, Value as _, WriteTransaction,
 };

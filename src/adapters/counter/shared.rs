@@ -9,10 +9,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use concord_systems::counter::process::{Flush, Options, Process, Staging, SyncPolicy};
-use concord_systems::counter::shell::{GroupCommit, Handle, Live, LocalHandle, Reader};
-use concord_systems::counter::transfer::{Config, Entries};
-use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_counter::process::{Flush, Options, Process, Staging, SyncPolicy};
+use concord_counter::shell::{GroupCommit, Handle, Live, LocalHandle, Reader};
+use concord_counter::transfer::{Config, Entries};
+use concord_counter::{DataKey, Direction, Generation};
 
 use super::commit::{self, Commit, CommitError, Timer, WriteTotals};
 use super::engine::Engine;

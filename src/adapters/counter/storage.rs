@@ -4,10 +4,10 @@ use std::cell::OnceCell;
 use std::sync::{Arc, OnceLock};
 use std::thread;
 
-use concord_systems::counter::Generation;
-use concord_systems::counter::process::{self, Append, Fold};
-use concord_systems::counter::transfer::{Config, Record, Table, Ticket, Visitor};
-use concord_systems::counter::wal::Checkpoint;
+use concord_counter::Generation;
+use concord_counter::process::{self, Append, Fold};
+use concord_counter::transfer::{Config, Record, Table, Ticket, Visitor};
+use concord_counter::wal::Checkpoint;
 
 use super::commit::CommitError;
 use super::failure::{Applied, CallError};

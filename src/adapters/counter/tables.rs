@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow;
 
-use concord_systems::counter::transfer::{Entries, Table, Version, Visitor};
-use concord_systems::merkle::value;
+use concord_counter::transfer::{Entries, Table, Version, Visitor};
+use concord_merkle::value;
 use redb::{ReadTransaction, WriteTransaction};
 
 use super::{fold, migration};
@@ -22,7 +22,7 @@ const ENTRIES: Tiered<&[u8]> = Tiered::new("entries", "entries.runs");
 /// The schema of a counter's store, whose image is its entries.
 ///
 /// ```
-/// # mod concord { pub use concord_adapters as adapters; pub use concord_systems as systems; }
+/// # mod concord { pub use concord_adapters as adapters; pub mod systems { pub use concord_merkle as merkle; } }
 /// use concord::adapters::{CounterTables, Database, Durability, Offline, SharedCounter};
 /// use concord::systems::merkle::driver::Backend as _;
 ///

@@ -7,9 +7,9 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use concord_systems::counter::Generation;
-use concord_systems::counter::transfer::Ticket;
-use concord_systems::merkle::driver::Backend as _;
+use concord_counter::Generation;
+use concord_counter::transfer::Ticket;
+use concord_merkle::driver::Backend as _;
 use data_encoding::HEXLOWER;
 use redb::WriteTransaction;
 

@@ -3,9 +3,9 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, Weak};
 
-use concord_systems::counter::process::Alerts;
-use concord_systems::counter::shell::{Live, Writer};
-use concord_systems::counter::{DataKey, Direction};
+use concord_counter::process::Alerts;
+use concord_counter::shell::{Live, Writer};
+use concord_counter::{DataKey, Direction};
 
 use super::commit::{Commit, CommitError};
 use super::engine::Engine;

@@ -9,7 +9,7 @@ use std::ops::{Bound, Range};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
-use concord_systems::counter::wal::{self, Checkpoint, Config, Recovered, Wal};
+use concord_counter::wal::{self, Checkpoint, Config, Recovered, Wal};
 use redb::{BackendError, StorageBackend};
 
 use super::deferred::{Failure, forward_locks};

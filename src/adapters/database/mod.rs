@@ -24,7 +24,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::path::Path;
 
-use concord_systems::merkle::driver::Backend;
+use concord_merkle::driver::Backend;
 use redb::{Durability, ReadTransaction, ReadableDatabase as _, StorageBackend, WriteTransaction};
 
 use crate::error::Error;

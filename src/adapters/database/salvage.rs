@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
-use concord_systems::counter::wal::Recovered;
+use concord_counter::wal::Recovered;
 use data_encoding::HEXLOWER;
 use redb::{Key, StorageBackend, TableDefinition, TableHandle as _, Value, WriteTransaction};
 

@@ -24,7 +24,7 @@
 //! use std::time::Duration;
 //!
 //! use concord_adapters::gossip::Gossip;
-//! use concord_systems::broadcast::{Broadcaster, CAPACITY, TOPIC};
+//! use concord_broadcast::{Broadcaster, CAPACITY, TOPIC};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! // Usually two processes. Each listens before either subscribes.
@@ -60,7 +60,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
-use concord_systems::broadcast::PubSub;
+use concord_broadcast::PubSub;
 use thiserror::Error;
 
 use crate::net::dialer::require_loopback;

@@ -6,9 +6,8 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::keys::Text;
-use concord_systems::merkle::value;
-use concord_systems::merkle::{Block, Entry, Ids};
+use concord_counter::keys::Text;
+use concord_merkle::{Block, Entry, Ids, value};
 use sha2::{Digest, Sha256};
 
 /// A type with a canonical binary encoding.

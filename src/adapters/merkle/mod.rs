@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use concord_systems::merkle::{Block, Disk, Write};
+use concord_merkle::{Block, Disk, Write};
 use data_encoding::HEXLOWER;
 use redb::{ReadTransaction, ReadableTable, TableDefinition, TableHandle, WriteTransaction};
 

@@ -22,11 +22,11 @@ use std::sync::atomic::AtomicU64;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use concord_systems::pullsync::Address;
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::limits::HASH_SIZE;
-use concord_systems::pullsync::message::Protocol;
-use concord_systems::pullsync::wire::{self, FrameError, Kind, Message, protocol_id};
+use concord_pullsync::Address;
+use concord_pullsync::error::Reason;
+use concord_pullsync::limits::HASH_SIZE;
+use concord_pullsync::message::Protocol;
+use concord_pullsync::wire::{self, FrameError, Kind, Message, protocol_id};
 use rustls::pki_types::ServerName;
 use socket2::SockRef;
 use thiserror::Error;

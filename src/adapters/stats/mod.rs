@@ -2,10 +2,10 @@
 
 use std::marker::PhantomData;
 
-use concord_systems::merkle::SortedMap;
-use concord_systems::stats::Stat;
-use concord_systems::stats::disk::{Change, Disk, Local, Write};
-use concord_systems::stats::space::Space;
+use concord_merkle::SortedMap;
+use concord_stats::Stat;
+use concord_stats::disk::{Change, Disk, Local, Write};
+use concord_stats::space::Space;
 use redb::{
     ReadTransaction, ReadableTable, TableDefinition, TableHandle as _, Value, WriteTransaction,
 };

@@ -8,9 +8,11 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use concord_distributed::Process;
 use concord_search::defects::start_lookahead_early;
+use concord_search::disk::Disk;
 use concord_search::fingerprint::hash;
-use concord_search::model::{Description, State};
+use concord_search::model::{Description, MarkKind, State, Verdict};
 use fuzzer::soak;
 use stateright::actor::{
     Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network, Out,
@@ -18,7 +20,6 @@ use stateright::actor::{
 };
 use stateright::{Expectation, Model};
 
-use crate::checker::{Disk, MarkKind, Process, Verdict};
 use crate::{Check, Checked};
 
 fn draw(key: impl Hash, end: u64) -> u64 {

@@ -1,6 +1,6 @@
 //! Predicates for the properties of any cluster. Most have the signature of a [`Predicate`].
 //!
-//! [`Predicate`]: crate::checker::Predicate
+//! [`Predicate`]: concord_search::model::Predicate
 
 use std::sync::Arc;
 

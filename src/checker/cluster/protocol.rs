@@ -28,7 +28,7 @@ use super::state::{Host, State};
 /// required method, for nodes that keep the highest number that they receive:
 ///
 /// ```
-/// # mod concord { pub use concord_checker::*; pub mod advanced { pub use concord_checker::{checker::*, cluster}; } }
+/// # mod concord { pub use concord_checker::*; pub mod advanced { pub use concord_checker::cluster; pub use concord_search::model::*; } }
 /// use concord::Check;
 /// use concord::advanced::{Claim, Fairness};
 /// use concord::advanced::cluster::{

@@ -75,7 +75,7 @@ impl<M> Outbox<M> {
 #[derive(Clone, Copy, Debug)]
 pub struct Replicas<R>(PhantomData<fn() -> R>);
 
-/// Creates a cluster of [`Replica`]s. Add its properties with a [`Check`](crate::check::Check).
+/// Creates a cluster of [`Replica`]s. Add its properties with a [`Check`](crate::Check).
 #[must_use]
 pub fn replicas<R: Replica>(bounds: ClusterBounds<Replicas<R>>) -> Cluster<Replicas<R>> {
     Cluster::new(Replicas(PhantomData), bounds, |_| Vec::new())

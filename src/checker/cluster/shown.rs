@@ -2,9 +2,9 @@
 
 use std::fmt::{self, Debug};
 
-use concord_counterexample::explanation::Explanation;
-use concord_counterexample::format::Step;
-use concord_counterexample::sequence::Sequence;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Step;
+use concord_search::counterexample::sequence::Sequence;
 use concord_search::model::{Checkable as _, Lane, Mark, MarkKind};
 use concord_search::readable;
 use serde_json::Value;

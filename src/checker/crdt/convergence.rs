@@ -4,8 +4,8 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::rerun::Rerun;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::Rerun;
 use concord_search::invalid::catch_mistake;
 use concord_search::model::short_type_name;
 use concord_search::simulator::Simulator;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::rerun::Rerun;
 use concord_search::audit;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::Rerun;
 use concord_search::invalid::refuse;
 use concord_search::limits::Limits;
 use concord_search::model::{self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, probe};

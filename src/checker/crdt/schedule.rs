@@ -1,6 +1,6 @@
 //! Runs single executions of a replicated type, chosen by a property test or a fuzzer.
 
-use concord_counterexample::format::{CORRECT, Counterexample, Origin};
+use concord_search::counterexample::format::{CORRECT, Counterexample, Origin};
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Limits};
 use concord_search::model::Checkable as _;

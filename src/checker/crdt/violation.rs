@@ -2,11 +2,11 @@
 
 use std::fmt::{self, Debug, Display};
 
-use concord_counterexample::explanation::{Explanation, Saved};
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::sequence::Sequence;
-use concord_counterexample::text::{States, tell};
-use concord_counterexample::walk::explain_found;
+use concord_search::counterexample::explanation::{Explanation, Saved};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::sequence::Sequence;
+use concord_search::counterexample::text::{States, tell};
+use concord_search::counterexample::walk::explain_found;
 use concord_search::model::Description;
 use concord_search::readable::visible;
 use concord_search::simulator::run::Run;

@@ -6,10 +6,10 @@ use std::mem::needs_drop;
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::rerun::Rerun;
 #[cfg(feature = "distributed")]
 use concord_distributed::Process;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::Rerun;
 use concord_search::diagnostics::Diagnostics;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
@@ -31,7 +31,7 @@ use super::plan::{Change, OpenCheck, Plan};
 use super::run::Search;
 use super::simulation::Walks;
 #[cfg(feature = "logs")]
-use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
+use concord_logs::conformance::{Log, LogError, LogLine, Specification, Validated};
 
 /// Checks the safety and liveness properties of any state machine.
 ///

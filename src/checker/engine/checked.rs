@@ -4,11 +4,11 @@ use std::fmt::{self, Debug, Display};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-use concord_counterexample::explanation::{Explanation, Saved};
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::text::{States, tell_path};
-use concord_counterexample::walk::explain_violation;
 use concord_search::assurance::Assurance;
+use concord_search::counterexample::explanation::{Explanation, Saved};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::text::{States, tell_path};
+use concord_search::counterexample::walk::explain_violation;
 use concord_search::limits::{Limits, Notice, Stop};
 use concord_search::model::{
     COMPUTABLE, Description, DynModel, Options, Property, Searchable, Verdict,

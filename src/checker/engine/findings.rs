@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use concord_counterexample::discovery::Discovery;
-use concord_counterexample::explanation::Saved;
-use concord_counterexample::format::{CORRECT, Counterexample, Origin};
-use concord_counterexample::path::Path;
 use concord_search::assurance::Assurance;
+use concord_search::counterexample::discovery::Discovery;
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::format::{CORRECT, Counterexample, Origin};
+use concord_search::counterexample::path::Path;
 use concord_search::error::SearchError;
 use concord_search::invalid::is_endless;
 use concord_search::limits::{Notice, Observer, Stop};

@@ -1,4 +1,7 @@
 //! Runs checks and simulations, and reports their results.
+//!
+//! The `transitions` and `depth` of a [`Run`] exclude the initial states. In contrast, stateright and TLC count initial
+//! states as generated, and measure a path in states where concord counts its steps.
 
 pub(crate) mod backend;
 pub(crate) mod check;
@@ -20,10 +23,16 @@ mod symmetry;
 mod tests;
 pub(crate) mod vacuity;
 
-use concord_counterexample::explanation::Explanation;
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::rerun::Reproduction;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::Reproduction;
 use concord_search::model::Description;
+
+pub use findings::{Job, Outcome};
+pub use plan::OpenCheck;
+pub use report::{Judgement, PropertyVerdict, Reference, Report, Run, Strategy};
+pub use simulation::recheck::{Recheck, Suspect};
+pub use simulation::{Coverage, Simulated, Walks};
 
 /// Replays a counterexample on a model. It may also be the prefix of a log that the model rejected.
 pub(crate) fn reproduce(
@@ -32,8 +41,8 @@ pub(crate) fn reproduce(
     explanation: Option<&Explanation>,
 ) -> Reproduction {
     #[cfg(feature = "logs")]
-    let explains = Some(crate::conformance::is_explained as _);
+    let explains = Some(concord_logs::conformance::is_explained as _);
     #[cfg(not(feature = "logs"))]
     let explains = None;
-    concord_counterexample::rerun::reproduce(model, recorded, explanation, explains)
+    concord_search::counterexample::rerun::reproduce(model, recorded, explanation, explains)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use concord_counterexample::format::{CORRECT, run_name};
+use concord_search::counterexample::format::{CORRECT, run_name};
 use concord_search::model::{Bounds, FairKinds, Kind, Verdict};
 use concord_search::omission::{self, Omission};
 use serde::{Deserialize, Serialize};

@@ -3,12 +3,12 @@
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use concord_counterexample::explanation::Saved;
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::path::Path;
-use concord_counterexample::walk::explain_violation;
 use concord_search::assurance::{Assurance, Comparison};
 use concord_search::bfs::{Explored, SearchContext};
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::path::Path;
+use concord_search::counterexample::walk::explain_violation;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::identifier::restarting;

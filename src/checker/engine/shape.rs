@@ -9,7 +9,7 @@ use concord_search::model::Description;
 use concord_search::pool::ThreadPool;
 use sha2::{Digest as _, Sha256};
 
-/// Returns a digest of the model's state graph; see [`crate::checker::shape`].
+/// Returns a digest of the model's state graph; see [`crate::borrowed::shape`].
 pub(crate) fn shape(model: &Description<'_>) -> String {
     restarting(|| search(model))
 }

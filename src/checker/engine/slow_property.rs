@@ -4,8 +4,8 @@
 
 use std::time::{Duration, Instant};
 
-use concord_counterexample::path::Path;
 use concord_search::bfs::Explored;
+use concord_search::counterexample::path::Path;
 use concord_search::limits::Stop;
 use concord_search::model::{BoundaryPolicy, Description, Kind, NO_DEADLOCK, State};
 

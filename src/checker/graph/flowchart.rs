@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
-use concord_counterexample::mermaid::{self, MAX_BYTES, largest};
+use concord_search::counterexample::mermaid::{self, MAX_BYTES, largest};
 use indexmap::{IndexMap, IndexSet};
 
 use super::drawing::Edge;

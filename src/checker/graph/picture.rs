@@ -1,6 +1,6 @@
 //! A state graph with a short label and the violated invariants of each state.
 
-use concord_counterexample::wrap::wrap;
+use concord_search::counterexample::wrap::wrap;
 use concord_search::model::Description;
 use concord_search::readable;
 use petgraph::algo::kosaraju_scc;
@@ -38,7 +38,7 @@ const MAX_SEARCHED: usize = 50_000;
 const MAX_LINES: usize = 5;
 const MAX_LENGTH: usize = 48;
 
-/// Returns a labelled graph of at most `max_states` nodes; see [`crate::checker::picture`].
+/// Returns a labelled graph of at most `max_states` nodes; see [`crate::borrowed::picture`].
 pub(crate) fn picture(model: &Description<'_>, max_states: usize, components: bool) -> Picture {
     let mut reached = Reached::of(model, max_states.max(MAX_SEARCHED));
     let is_large = reached.graph.node_count() > max_states;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use concord_counterexample::path::Path;
-use concord_counterexample::sequence::Sequence;
-use concord_counterexample::walk::explain;
+use concord_search::counterexample::path::Path;
+use concord_search::counterexample::sequence::Sequence;
+use concord_search::counterexample::walk::explain;
 use concord_search::model::baseline::{Baseline, Peer, Traversal};
 use concord_search::model::{Condition, Definition, Description, State};
 use concord_search::properties::Expectation;

@@ -13,12 +13,13 @@ mod variant_of;
 
 use std::io::{self, BufRead, Seek};
 
-use concord_counterexample::explanation::Explanation;
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::rerun::{Reproduction, Rerun, Trial};
-use concord_counterexample::walk::Walk;
 #[cfg(feature = "distributed")]
 use concord_distributed::Process;
+use concord_logs::conformance::Specification;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::{Reproduction, Rerun, Trial};
+use concord_search::counterexample::walk::Walk;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Observer};
@@ -29,7 +30,6 @@ use concord_trace::{Reference, Replayed};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::conformance::Specification;
 use crate::engine::findings::Outcome;
 use crate::engine::plan::OpenCheck;
 use crate::engine::simulation::{Simulated, Walks};
@@ -41,6 +41,7 @@ pub use crate::compat::registry::{Family, family};
 use crate::engine::simulation::recheck::{Recheck, Suspect};
 pub use concord_search::model::Property;
 pub use list::{ListedModel, ListedProperty, ListedSystem, Listing};
+pub use named::{Named, erased_model_with, model, model_with};
 pub use names::{Target, names, resolve, targets};
 pub use precompiled::Precompiled;
 pub use variant_of::VariantOf;
@@ -380,7 +381,7 @@ pub trait Subject: Send + Sync {
     ) -> Picture {
         self.graph(variant, budget, max_states).into()
     }
-    /// Returns a digest of the state graph; see [`crate::checker::shape()`].
+    /// Returns a digest of the state graph; see [`crate::borrowed::shape()`].
     fn shape(&self, _variant: Option<&str>, _budget: Budget) -> String {
         String::new()
     }

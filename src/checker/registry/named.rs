@@ -2,10 +2,11 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use concord_counterexample::explanation::Explanation;
-use concord_counterexample::format::{CORRECT, Counterexample};
-use concord_counterexample::rerun::{Reproduction, RerunVerdict};
-use concord_counterexample::walk::{doubt, explain_found, state_values};
+use concord_logs::conformance::logged_state;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::{CORRECT, Counterexample};
+use concord_search::counterexample::rerun::{Reproduction, RerunVerdict};
+use concord_search::counterexample::walk::{doubt, explain_found, state_values};
 use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::invalid::in_model;
@@ -19,7 +20,6 @@ use concord_search::watch::Working;
 use serde_json::Value;
 
 use super::{Budget, CheckOptions, Reduction, Variant, VariantOf};
-use crate::conformance::logged_state;
 use crate::engine::backend::Backend;
 use crate::engine::check::Check;
 use crate::engine::findings::{Job, Outcome};

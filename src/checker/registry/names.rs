@@ -1,6 +1,6 @@
 //! Resolves names to systems, models and variants.
 
-use concord_counterexample::format::CORRECT;
+use concord_search::counterexample::format::CORRECT;
 
 use super::{Subject, System};
 

@@ -1,7 +1,7 @@
 //! Rechecks the counterexamples of a registered model, once for each run that has saved some.
 
-use concord_counterexample::format::{CORRECT, Counterexample};
-use concord_counterexample::walk::explain_found;
+use concord_search::counterexample::format::{CORRECT, Counterexample};
+use concord_search::counterexample::walk::explain_found;
 use concord_search::limits::Limits;
 use concord_search::model::{Description, NO_COMPARISONS, NO_DEADLOCK, Verdict};
 

@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 use std::io;
 
-use concord_counterexample::explanation::Explanation;
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::rerun::{Reproduction, Rerun, RerunVerdict, Trial};
-use concord_counterexample::walk::Walk;
-use concord_counterexample::{rerun, walk};
+use concord_logs::conformance::Specification;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::{self, Reproduction, Rerun, RerunVerdict, Trial};
+use concord_search::counterexample::walk::{self, Walk};
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Observer};
@@ -18,7 +18,6 @@ use serde_json::Value;
 use super::baseline::{baseline, search};
 use super::named::Named;
 use super::{Budget, CheckOptions, Claimed, FIXED, Reduction, Subject, Variant};
-use crate::conformance::Specification;
 use crate::engine::backend::Backend;
 use crate::engine::findings::Outcome;
 use crate::engine::plan::{OpenCheck, stages};

@@ -6,6 +6,9 @@
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 
+use concord_search::counterexample::rerun::{RerunVerdict, Trial};
+use concord_search::limits::Limits;
+use concord_search::model::{Bounds, Checkable, Claim, Fairness, Goal, Verdict};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use stateright::Model;
@@ -14,9 +17,7 @@ use super::{
     Budget, Family, Listing, NotExpressible, Origin, Property, Status, Subject, System, Variant,
     names, resolve,
 };
-use crate::checker::{
-    Bounds, Checkable, Claim, Fairness, Goal, Judgement, Limits, RerunVerdict, Trial, Verdict,
-};
+use crate::engine::Judgement;
 
 const SYSTEMS: &[System] = &[System {
     name: "lamp",
@@ -194,7 +195,7 @@ impl Checkable for Lamp {
     }
 }
 
-fn check(variant: Option<&str>) -> crate::checker::Outcome {
+fn check(variant: Option<&str>) -> crate::engine::Outcome {
     family().check(variant, Budget::Quick, &Limits::default(), &())
 }
 

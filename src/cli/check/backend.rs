@@ -1,8 +1,11 @@
 //! Selects the search backend: in memory, on disk, or distributed.
 
 use anyhow::Result;
-use concord_checker::checker::{Disk, Limits, Observer, Outcome, SearchError};
+use concord_checker::engine::Outcome;
 use concord_checker::registry::{Budget, Subject};
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Observer};
 
 use super::Check;
 use crate::Console;
@@ -12,7 +15,7 @@ pub(crate) enum Backend {
     Disk(Disk),
     /// This process's part of a distributed search, or all in-process workers.
     #[cfg(feature = "distributed")]
-    Distributed(Vec<concord_checker::checker::Process>),
+    Distributed(Vec<concord_distributed::Process>),
 }
 
 impl Backend {

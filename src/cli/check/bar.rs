@@ -4,7 +4,8 @@ use std::io::{self, Write as _};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use concord_checker::checker::{Estimate, Progress};
+use concord_search::limits::Progress;
+use concord_search::progress::Estimate;
 use indicatif::{HumanDuration, ProgressBar, ProgressStyle, WeakProgressBar};
 
 use crate::Console;

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use concord_checker::checker::{Assurance, Comparison, Judgement, Run, Strategy, Verdict};
-use concord_checker::readable::{MAX_COLUMNS, wrap_list};
+use concord_checker::engine::{Judgement, Run, Strategy};
+use concord_search::assurance::{Assurance, Comparison};
+use concord_search::model::Verdict;
+use concord_search::readable::{MAX_COLUMNS, wrap_list};
 
 use super::{Check, Finished, Verbosity, restrictions};
 use crate::text::{self, DIM, MAX_NAMES, counted};

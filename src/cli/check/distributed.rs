@@ -6,9 +6,12 @@ use std::path::Path;
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
-use concord_checker::checker::{Limits, Observer, Outcome, Process, SearchError};
-use concord_checker::conformance::records::read_text_document;
-use concord_checker::readable::visible;
+use concord_checker::engine::Outcome;
+use concord_distributed::Process;
+use concord_logs::conformance::records::read_text_document;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Observer};
+use concord_search::readable::visible;
 
 use super::{Check, MAX_WORKERS};
 use crate::Console;

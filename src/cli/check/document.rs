@@ -1,6 +1,7 @@
 //! The JSON document `concord.check/1`: a [`Report`], plus fields that cannot be added to its exhaustive public types.
 
-use concord_checker::checker::{Assurance, Judgement, Report, Run};
+use concord_checker::engine::{Judgement, Report, Run};
+use concord_search::assurance::Assurance;
 use serde::Serialize;
 use serde_json::Value;
 

@@ -3,10 +3,11 @@
 use std::fmt::{self, Write as _};
 use std::path::PathBuf;
 
-use concord_checker::checker::{
-    COMPARISON_HINT, Counterexample, Explanation, Judgement, Outcome, PropertyVerdict, Run, Stop,
-    Strategy, Verdict, is_comparison,
-};
+use concord_checker::engine::{Judgement, Outcome, PropertyVerdict, Run, Strategy};
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::limits::Stop;
+use concord_search::model::{COMPARISON_HINT, Verdict, is_comparison};
 
 use super::table::verdict;
 use super::{Check, Finished, Verbosity};

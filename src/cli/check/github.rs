@@ -6,8 +6,10 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 
 use anyhow::{Context, Result};
-use concord_checker::checker::{self, Judgement, Report, Sequence, States};
-use concord_checker::readable::{cut, visible, visible_lines};
+use concord_checker::engine::{Judgement, Report};
+use concord_search::counterexample::sequence::Sequence;
+use concord_search::counterexample::text::{States, tell};
+use concord_search::readable::{cut, visible, visible_lines};
 
 use super::failures::{stop_reason, unexpected, why, with_verdict};
 use super::{Check, Finished, claims, summary, table};
@@ -240,7 +242,7 @@ impl Failure {
             writeln!(diagram, "\n```mermaid\n{drawn}```")?;
         }
         let mut lines = String::new();
-        for line in checker::tell(found, explanation, States::Changes) {
+        for line in tell(found, explanation, States::Changes) {
             writeln!(lines, "{}", visible_lines(&line.to_string()))?;
         }
         let fence = delimiter(&lines, 4);

@@ -8,8 +8,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
-use concord_checker::checker::{self, Judgement, Run, States};
-use concord_checker::readable::visible_lines;
+use concord_checker::engine::{Judgement, Run};
+use concord_search::counterexample::text::{States, tell};
+use concord_search::readable::visible_lines;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite, XmlString};
 
 use super::failures::{stop_reason, unexpected, why};
@@ -190,7 +191,7 @@ fn case(check: &Check, done: &Finished) -> TestCase {
         Judgement::Fail => {
             let parts = unexpected(done).into_iter().map(|found| {
                 let explanation = done.explanations.get(&found.property);
-                let lines = checker::tell(found, explanation, States::Changes);
+                let lines = tell(found, explanation, States::Changes);
                 let lines: String = lines.iter().map(|line| format!("{line}\n")).collect();
                 let cause = explanation.map_or("", |it| &it.cause);
                 let heading = format!("{}: {cause}", found.property);

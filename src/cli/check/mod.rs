@@ -26,13 +26,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::{Args, ValueEnum};
-use concord_checker::check::Named;
-use concord_checker::checker::watch::Working;
-use concord_checker::checker::{
-    Assurance, AuditReport, Disk, Explanation, Induction, Judgement, Limits, Notice, OpenCheck,
-    Outcome, Report, Run, SearchError, Stop,
-};
-use concord_checker::registry::{Budget, CheckOptions, Reduction};
+use concord_checker::engine::{Judgement, OpenCheck, Outcome, Report, Run};
+use concord_checker::registry::{Budget, CheckOptions, Named, Reduction};
+use concord_search::assurance::Assurance;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::diagnostics::AuditReport;
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Notice, Stop};
+use concord_search::proof::Induction;
+use concord_search::watch::Working;
 use serde::{Deserialize, Serialize};
 
 use crate::options::{

@@ -9,12 +9,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use concord_checker::checker::watch::Working;
-use concord_checker::checker::{
-    Assurance, CORRECT, Diagnosis, Estimate, Judgement, Limits, Notice, Observer, Outcome,
-    Progress, SearchError, Stop, run_name,
-};
+use concord_checker::engine::{Judgement, Outcome};
 use concord_checker::registry::Budget;
+use concord_search::assurance::Assurance;
+use concord_search::counterexample::format::{CORRECT, run_name};
+use concord_search::diagnostics::Diagnosis;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
+use concord_search::progress::Estimate;
+use concord_search::watch::Working;
 
 use super::backend::Backend;
 use super::bar::Bar;

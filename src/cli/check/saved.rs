@@ -7,10 +7,13 @@ use std::path::Path;
 use std::sync::PoisonError;
 
 use anyhow::{Context, Result};
-use concord_checker::checker::{Counterexample, Explanation, Notice, Outcome, Saved};
-use concord_checker::folder;
-use concord_checker::readable::escape;
+use concord_checker::engine::Outcome;
 use concord_checker::registry::Subject;
+use concord_search::counterexample::explanation::{Explanation, Saved};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::disk::folder;
+use concord_search::limits::Notice;
+use concord_search::readable::escape;
 
 use crate::files;
 use crate::registry::Registry;

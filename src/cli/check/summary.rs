@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use concord_checker::checker::{Judgement, Report, Run};
-use concord_checker::readable::{MAX_COLUMNS, wrap_list};
+use concord_checker::engine::{Judgement, Report, Run};
+use concord_search::readable::{MAX_COLUMNS, wrap_list};
 
 use super::Finished;
 use super::table::verdict;

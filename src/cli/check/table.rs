@@ -1,9 +1,9 @@
 //! The table of runs, printed row by row within 80 columns.
 
-use concord_checker::checker::{
-    Bounds, CORRECT, Judgement, PropertyVerdict, Run, Strategy, Verdict,
-};
-use concord_checker::readable;
+use concord_checker::engine::{Judgement, PropertyVerdict, Run, Strategy};
+use concord_search::counterexample::format::CORRECT;
+use concord_search::model::{Bounds, Verdict};
+use concord_search::readable;
 
 use crate::console::Style;
 use crate::registry::Selected;

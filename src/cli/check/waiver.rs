@@ -5,10 +5,12 @@
 use std::cell::RefCell;
 use std::time::Instant;
 
-use concord_checker::checker::{
-    Assurance, Diagnosis, Limits, Observer, Omission, Progress, Run, Stop,
-};
+use concord_checker::engine::Run;
 use concord_checker::registry::{Budget, Subject};
+use concord_search::assurance::Assurance;
+use concord_search::diagnostics::Diagnosis;
+use concord_search::limits::{Limits, Observer, Progress, Stop};
+use concord_search::omission::Omission;
 
 use crate::options::BoundChange;
 use crate::text::counted;

@@ -10,10 +10,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_checker::checker::{
-    Assurance, CORRECT, Diagnosis, Judgement, Kind, Limits, Notice, Observer, OpenCheck, Progress,
-    Run, Verdict,
-};
+use concord_checker::engine::{Judgement, OpenCheck, Run};
+use concord_search::assurance::Assurance;
+use concord_search::counterexample::format::CORRECT;
+use concord_search::diagnostics::Diagnosis;
+use concord_search::limits::{Limits, Notice, Observer, Progress};
+use concord_search::model::{Kind, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

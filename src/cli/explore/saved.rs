@@ -1,9 +1,11 @@
 //! Converts a manual walk to the file format of counterexamples.
 
-use concord_checker::checker::{
-    Bounds, CORRECT, Counterexample, Kind, RerunVerdict, SCHEMA, Saved, Trial, Walk,
-};
 use concord_checker::registry::{Budget, Subject};
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::format::{CORRECT, Counterexample, SCHEMA};
+use concord_search::counterexample::rerun::{RerunVerdict, Trial};
+use concord_search::counterexample::walk::Walk;
+use concord_search::model::{Bounds, Kind};
 
 /// Returns the digests of the first `count` initial states.
 pub(super) fn initial_digests(

@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
-use concord_checker::history::{
+use concord_logs::history::{
     Causal, Conformance, Counts, Eventual, History, Limits, LogError, Mapping, Model, Report,
     parse_value,
 };
-use concord_checker::readable::{cut, visible};
+use concord_search::readable::{cut, visible};
 use serde_json::{Value, json};
 
 use self::sources::Source;

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use concord_checker::history::{History, Limits, Mapping};
+use concord_logs::history::{History, Limits, Mapping};
 
 use crate::Console;
 use crate::inputs::{self, Input, Inputs};

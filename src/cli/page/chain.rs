@@ -6,8 +6,8 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
-use concord_checker::history::{Operation, Relation, Violation};
-use concord_checker::readable::cut;
+use concord_logs::history::{Operation, Relation, Violation};
+use concord_search::readable::cut;
 use maud::{Markup, html};
 
 use crate::text::counted;

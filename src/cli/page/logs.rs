@@ -1,6 +1,6 @@
 //! The page of `concord validate`: the verdict on each log, and the coverage of the model.
 
-use concord_checker::conformance::{Coverage, Validated};
+use concord_logs::conformance::{Coverage, Validated};
 use maud::{Markup, html};
 
 use super::page;

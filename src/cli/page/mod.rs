@@ -14,10 +14,12 @@ mod views;
 
 use std::collections::BTreeMap;
 
-use concord_checker::checker::{
-    Assurance, Counterexample, Explanation, Judgement, Outcome, Sequence,
-};
-use concord_checker::readable::visible_lines;
+use concord_checker::engine::{Judgement, Outcome};
+use concord_search::assurance::Assurance;
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::sequence::Sequence;
+use concord_search::readable::visible_lines;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use crate::check::saved;

@@ -1,7 +1,9 @@
 //! Renders the HTML page's navigation, and its sections for each model and counterexample.
 
-use concord_checker::checker::{CORRECT, Counterexample, PropertyVerdict, Strategy, Verdict};
+use concord_checker::engine::{PropertyVerdict, Strategy};
 use concord_checker::registry::{Origin, Property, Status, Variant};
+use concord_search::counterexample::format::{CORRECT, Counterexample};
+use concord_search::model::Verdict;
 use maud::{Markup, html};
 
 use super::overview::overview;

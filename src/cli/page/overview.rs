@@ -1,6 +1,7 @@
 //! Renders the HTML page's overview: the verdicts on all models and the first counterexample.
 
-use concord_checker::checker::{Counterexample, Judgement};
+use concord_checker::engine::Judgement;
+use concord_search::counterexample::format::Counterexample;
 use maud::{Markup, html};
 
 use super::models::{id, id_of, mark, property_table, summary, verdict_mark};

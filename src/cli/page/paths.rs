@@ -1,9 +1,11 @@
 //! Counterexamples and manual walks: the cause, the replicas' views, a sequence diagram and the list of steps.
 
-use concord_checker::checker::{
-    Abbreviations, Counterexample, Explanation, Saved, Sequence, Step, Walk, run_name,
-};
-use concord_checker::readable::{escape, lines};
+use concord_search::counterexample::abbreviations::Abbreviations;
+use concord_search::counterexample::explanation::{Explanation, Saved};
+use concord_search::counterexample::format::{Counterexample, Step, run_name};
+use concord_search::counterexample::sequence::Sequence;
+use concord_search::counterexample::walk::Walk;
+use concord_search::readable::{escape, lines};
 use maud::{Markup, PreEscaped, html};
 
 use super::views;

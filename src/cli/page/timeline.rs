@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::iter::repeat_n;
 
-use concord_checker::history::{Operation, Outcome, Violation};
-use concord_checker::readable::cut;
+use concord_logs::history::{Operation, Outcome, Violation};
+use concord_search::readable::cut;
 use maud::{Markup, html};
 use serde_json::Value;
 

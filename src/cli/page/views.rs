@@ -1,6 +1,6 @@
 //! The table that compares the replicas' views of one state.
 
-use concord_checker::readable::edits;
+use concord_search::readable::edits;
 use maud::{Markup, html};
 
 /// The maximum size of the table for a longest common subsequence. Beyond it, all tokens between the common prefix

@@ -12,9 +12,9 @@ use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};
-use concord_checker::folder::refuse_link;
 use concord_cli::internal::quote;
 use concord_cli::{Console, exit};
+use concord_search::disk::folder::refuse_link;
 
 use source::Source;
 use starter::Starter;

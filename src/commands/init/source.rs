@@ -187,15 +187,7 @@ fn patches(sources: &Path) -> Result<String> {
         Ok(format!("concord-{name} = {{ path = {path} }}\n"))
     };
     let mut table = "\n[patch.crates-io]\n".to_owned();
-    for name in [
-        "checker",
-        "conformance",
-        "counterexample",
-        "history",
-        "node",
-        "search",
-        "trace",
-    ] {
+    for name in ["checker", "logs", "node", "search", "trace"] {
         table += &patch(name)?;
     }
     // Cargo warns about unused patches.
@@ -209,7 +201,6 @@ fn patches(sources: &Path) -> Result<String> {
         "cli",
         "counter",
         "distributed",
-        "foreign",
         "goals",
         "merkle",
         "model-definitions",
@@ -220,7 +211,6 @@ fn patches(sources: &Path) -> Result<String> {
         "pullsync",
         "scale",
         "stats",
-        "systems",
     ] {
         table += &format!("# {}", patch(name)?);
     }

@@ -14,14 +14,14 @@ use std::sync::atomic::Ordering;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use concord_checker::checker::{Omission, omission};
+use concord_checker::registry::{Source, System};
 use concord_cli::internal::{
     Allowed, Format, GREEN, RED, Registry, YELLOW, counted, limit_replay_memory,
 };
 use concord_cli::{Console, exit};
+use concord_search::omission::{self, Omission};
 use serde_json::json;
 
-use crate::models::registry::{Source, System};
 use crate::systems::replay::{
     Defect, Flaw, Live, Missing, Outcome, Reference, Replayed, configured,
 };

@@ -4,15 +4,15 @@ use std::ffi::OsStr;
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
-use concord_checker::checker::{Omission, omission};
+use concord_checker::registry::System;
 use concord_cli::Console;
 use concord_cli::internal::{Allowed, Format, GREEN, RED, YELLOW, counted};
+use concord_search::omission::{self, Omission};
+use concord_search::readable::visible;
 use serde_json::json;
 
 use super::spool::SpoolError;
 use super::{Basis, Rank, ReplayResult, omission_lines, open};
-use crate::models::readable::visible;
-use crate::models::registry::System;
 use crate::systems::causal::replay::together::{self, Finding, History, Place, Rule};
 
 const ONE_LOG: &str = "fewer than two logs have a step of a node, so none is compared with another; \

@@ -2,11 +2,13 @@
 
 use std::fmt::{self, Write as _};
 
+use concord_checker::engine::PropertyVerdict;
+use concord_checker::registry::System;
 use concord_cli::internal::{WRITABLE, counted, origin};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::model::Verdict;
 
 use super::{CheckedModel, VariantRun};
-use crate::models::checker::{Counterexample, PropertyVerdict, Verdict};
-use crate::models::registry::System;
 
 pub(super) fn render(systems: &[System], checked: &[CheckedModel]) -> String {
     let mut text = String::new();

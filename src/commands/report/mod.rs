@@ -11,14 +11,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use clap::Args;
+use concord_checker::engine::{Judgement, Outcome};
+use concord_checker::registry::Variant;
 use concord_cli::internal::{
     GREEN, Page, RED, Registry, Which, check_quick, verdict, write_in_folder,
 };
 use concord_cli::{Console, exit};
+use concord_goals::criterion_home;
 
-use crate::goals::criterion_home;
-use crate::models::checker::{Judgement, Outcome};
-use crate::models::registry::Variant;
 use benchmarks::Benchmarks;
 
 const EXAMPLES: &str = "\

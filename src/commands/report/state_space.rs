@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use concord_search::model::Bounds;
 use serde::Serialize;
 
 use super::CheckedModel;
-use crate::models::checker::Bounds;
 
 #[derive(Serialize)]
 struct StateSpaces<'a> {

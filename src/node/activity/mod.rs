@@ -9,8 +9,8 @@ mod vocabulary;
 use std::iter::successors;
 use std::mem::replace;
 
-use concord_checker::checker::Omission;
-use concord_checker::simulator::{Activity, Fact};
+use concord_search::omission::Omission;
+use concord_search::simulator::{Activity, Fact};
 use strsim::osa_distance;
 
 use self::vocabulary::{Intent, is_absence, is_failure, name};

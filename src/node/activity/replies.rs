@@ -2,8 +2,8 @@
 //!
 //! A second reply in a later step is common in correct nodes, for example after a retransmission.
 
-use concord_checker::checker::Omission;
-use concord_checker::simulator::{Activity, Fact};
+use concord_search::omission::Omission;
+use concord_search::simulator::{Activity, Fact};
 
 use super::vocabulary::name;
 use crate::json::excerpt;

@@ -1,6 +1,6 @@
 //! Finds the likely cause of a step whose answer differs from the memoized one, by repeating it in several ways.
 
-use concord_checker::readable::{changes, sorted_by_key};
+use concord_search::readable::{changes, sorted_by_key};
 use serde_json::Value;
 
 use super::{Auditor, Difference, REPETITIONS, on_new_thread};

@@ -11,8 +11,10 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use concord_checker::checker::{AUDIT_TIME, Limits, Workers, stopwatch};
-use concord_checker::readable::{counted, sorted_by_key};
+use concord_search::diagnostics::AUDIT_TIME;
+use concord_search::limits::Limits;
+use concord_search::readable::{counted, sorted_by_key};
+use concord_search::time::{Workers, stopwatch};
 use foldhash::HashMap;
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;

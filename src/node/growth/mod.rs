@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
-use concord_checker::checker::Bounds;
 use concord_checker::cluster::letter;
+use concord_search::model::Bounds;
 
 use self::parts::{Part, Place};
 use self::probe::{ENOUGH, MANY, Probe, Track, VARIETY};

@@ -1,6 +1,6 @@
 //! Splits the state of a cluster into named parts, and measures them.
 
-use concord_checker::readable;
+use concord_search::readable;
 use serde_json::Value;
 
 use crate::diagnostics::Language;

@@ -11,8 +11,8 @@ use std::iter::successors;
 use std::time::{Duration, Instant};
 
 use concord_checker::cluster::{ActionOf, Packet, State};
-use concord_checker::readable::sorted_by_key;
 use concord_checker::stateright::Model as _;
+use concord_search::readable::sorted_by_key;
 use foldhash::{HashMap, HashSet};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};

@@ -3,7 +3,7 @@
 use foldhash::fast::RandomState;
 use indexmap::IndexMap;
 
-use concord_checker::checker::Kind;
+use concord_search::model::Kind;
 
 use super::Unproved;
 use super::defects::{self, Defect};

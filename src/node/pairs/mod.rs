@@ -20,11 +20,13 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use concord_checker::Check;
-use concord_checker::checker::Omission;
-use concord_checker::checker::{Attempt, Bounds, Checkable as _, Limits, Proof, Prover};
 use concord_checker::cluster::ClusterBounds;
 use concord_checker::restriction;
-use concord_checker::simulator::Activity;
+use concord_search::limits::Limits;
+use concord_search::model::{Bounds, Checkable as _};
+use concord_search::omission::Omission;
+use concord_search::proof::{Attempt, Proof, Prover};
+use concord_search::simulator::Activity;
 
 use self::pause::Pause;
 use self::system::System;

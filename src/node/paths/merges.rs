@@ -3,9 +3,9 @@
 //! That network holds *surplus* copies, which the search has merged. A retransmission usually changes nothing when it
 //! arrives after its original, and then the counterexample is real.
 
-use concord_checker::checker::{Checkable as _, set_bound};
 use concord_checker::cluster::{Action, ActionOf, Cluster, Packet, letter};
 use concord_checker::stateright::Model as _;
+use concord_search::model::{Checkable as _, set_bound};
 
 use super::State;
 use crate::Model;

@@ -8,9 +8,9 @@ use std::iter::repeat_n;
 use std::sync::Arc;
 
 use concord_checker::Check;
-use concord_checker::checker::{Bounds, Checkable, Kind, set_bound};
 use concord_checker::cluster::{ActionOf, ClientProgram, Cluster, ClusterBounds, Order, Timers};
 use concord_checker::restriction;
+use concord_search::model::{Bounds, Checkable, Kind, set_bound};
 
 use crate::clocks::MILLION;
 use crate::cluster::{Adapter, Call, Tick};

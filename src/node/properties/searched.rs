@@ -1,9 +1,9 @@
 //! Adds the [properties](super::table) of a scenario to the check of its model.
 
 use concord_checker::Check;
-use concord_checker::checker::Kind;
-use concord_checker::checker::Omission;
 use concord_checker::cluster::{self, Protocol as _};
+use concord_search::model::Kind;
+use concord_search::omission::Omission;
 
 use super::Features;
 use super::table::{

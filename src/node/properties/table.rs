@@ -2,9 +2,9 @@
 
 use std::sync::LazyLock;
 
-use concord_checker::checker::Kind;
-use concord_checker::checker::Omission;
 use concord_checker::cluster::letter;
+use concord_search::model::Kind;
+use concord_search::omission::Omission;
 
 use super::{Features, Predicate};
 use crate::Scenario;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use concord_checker::history::Model;
+use concord_logs::history::Model;
 use serde::Serialize;
 use serde_json::Value;
 

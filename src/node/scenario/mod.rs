@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use concord_checker::cluster::{Faults, letter};
-use concord_checker::conformance::records::read_text_document;
-use concord_checker::history::Model;
-use concord_checker::readable::visible_lines;
+use concord_logs::conformance::records::read_text_document;
+use concord_logs::history::Model;
+use concord_search::readable::visible_lines;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

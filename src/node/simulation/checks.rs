@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_checker::checker::{Kind, abort_check};
-use concord_checker::readable::counted;
-use concord_checker::simulator::run::Script;
+use concord_search::invalid::abort_check;
+use concord_search::model::Kind;
+use concord_search::readable::counted;
+use concord_search::simulator::run::Script;
 
 use super::execution::{Cluster, MAX_TIME};
 use super::{Workload, fast_forward};

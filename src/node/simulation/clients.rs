@@ -1,7 +1,7 @@
 //! The clients of a live cluster. Each calls one node, and waits for a reply before its next call.
 
 use concord_checker::cluster::token;
-use concord_checker::simulator::Event;
+use concord_search::simulator::Event;
 
 use super::execution::Cluster;
 use super::{Plan, Workload};

@@ -2,7 +2,7 @@
 //!
 //! An event names a segment as it names any message. It names an end by the step that has created it.
 
-use concord_checker::simulator::{Candidate, Event, EventKind, Matching, MessageId};
+use concord_search::simulator::{Candidate, Event, EventKind, Matching, MessageId};
 
 use super::execution::Cluster;
 use crate::connections::{Conditions, Move, MoveKind};

@@ -9,9 +9,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_checker::checker::abort_check;
-use concord_checker::simulator::run::Script;
-use concord_checker::simulator::{
+use concord_search::invalid::abort_check;
+use concord_search::simulator::run::Script;
+use concord_search::simulator::{
     Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, Pending, Purpose, Random,
     Scheduler, Setup, find_operation,
 };

@@ -5,8 +5,8 @@
 //!
 //! A deadline that a tick only polls has no timer, and needs [a probe](super::polling) instead.
 
-use concord_checker::checker::{abort_check, catch_mistake};
-use concord_checker::simulator::{Event, EventKind, Execution as _, Matching, Random};
+use concord_search::invalid::{abort_check, catch_mistake};
+use concord_search::simulator::{Event, EventKind, Execution as _, Matching, Random};
 use rand::SeedableRng as _;
 
 use super::execution::{Cluster, MAX_TIME};

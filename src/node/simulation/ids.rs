@@ -1,7 +1,7 @@
 //! The order of the fresh ids in walks.
 
 use concord_checker::restriction;
-use concord_checker::simulator::{SEED, Scope};
+use concord_search::simulator::{SEED, Scope};
 
 use super::LiveRuntime;
 use crate::table::Table;

@@ -5,8 +5,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_checker::checker::{DropGuard, abort_check, catch_panic};
-use concord_checker::simulator::Work;
+use concord_search::drops::DropGuard;
+use concord_search::invalid::abort_check;
+use concord_search::panics::catch_panic;
+use concord_search::simulator::Work;
 
 use super::Machine;
 use crate::context::TimerValues;

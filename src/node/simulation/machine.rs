@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use concord_checker::simulator::{Event, EventKind, MAX_CRASH_POINT, Random, SEED, Scope};
+use concord_search::simulator::{Event, EventKind, MAX_CRASH_POINT, Random, SEED, Scope};
 use rand::RngExt as _;
 use serde::Serialize;
 

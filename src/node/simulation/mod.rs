@@ -20,15 +20,14 @@ mod transcript;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use concord_checker::checker::Bounds;
-use concord_checker::checker::Omission;
 use concord_checker::cluster::{ClientProgram, Faults};
-use concord_checker::history::Model as DataType;
-use concord_checker::readable::counted;
 use concord_checker::restriction;
-use concord_checker::simulator::Methods;
-use concord_checker::simulator::{
-    Activity, EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator, Work,
+use concord_logs::history::Model as DataType;
+use concord_search::model::Bounds;
+use concord_search::omission::Omission;
+use concord_search::readable::counted;
+use concord_search::simulator::{
+    Activity, EventKind, Execution, Methods, Profile, Purpose, Scope, Setup, Simulator, Work,
 };
 
 pub use ids::IdOrder;

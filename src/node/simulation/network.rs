@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use concord_checker::simulator::MessageId;
+use concord_search::simulator::MessageId;
 
 use foldhash::HashMap;
 

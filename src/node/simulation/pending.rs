@@ -1,6 +1,6 @@
 //! The timers and messages of a live cluster, among which a saved step is sought after a change of the code.
 
-use concord_checker::simulator::{Event, EventKind, Pending};
+use concord_search::simulator::{Event, EventKind, Pending};
 
 use super::execution::Cluster;
 

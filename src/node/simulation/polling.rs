@@ -7,9 +7,9 @@
 
 use std::sync::Arc;
 
-use concord_checker::checker::catch_mistake;
-use concord_checker::simulator::run::{Run, Script};
-use concord_checker::simulator::{EventKind, Execution as _, Matching, Random, Scope, Setup};
+use concord_search::invalid::catch_mistake;
+use concord_search::simulator::run::{Run, Script};
+use concord_search::simulator::{EventKind, Execution as _, Matching, Random, Scope, Setup};
 use rand::SeedableRng as _;
 use serde_json::Map;
 

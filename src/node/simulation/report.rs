@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use concord_checker::cluster::letter;
-use concord_checker::readable;
-use concord_checker::simulator::{EventKind, Frame};
+use concord_search::readable;
+use concord_search::simulator::{EventKind, Frame};
 use serde_json::Value;
 
 use super::execution::{Cluster, Host, Last, Subject};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use concord_checker::simulator::{Candidate, Event, EventKind, Random, Scheduler, Shape, fresh};
+use concord_search::simulator::{Candidate, Event, EventKind, Random, Scheduler, Shape, fresh};
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 

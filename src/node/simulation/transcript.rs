@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 
 use concord_checker::cluster::letter;
-use concord_checker::simulator::{Log, NONDETERMINISM};
+use concord_search::simulator::{Log, NONDETERMINISM};
 
 use super::Plan;
 use crate::audit::sources::{common_prefix, likely_source};

@@ -6,7 +6,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::mpsc;
 use std::thread;
 
-use concord_checker::checker::ProcessGroup;
+use concord_checker::group::ProcessGroup;
 
 use crate::watch;
 

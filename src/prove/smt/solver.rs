@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use concord_checker::checker::ProcessGroup;
-use concord_checker::folder;
-use concord_checker::readable::escape;
+use concord_checker::group::ProcessGroup;
+use concord_search::disk::folder;
+use concord_search::readable::escape;
 
 use super::lifting::lift;
 use super::process::Launcher;

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::panic::resume_unwind;
 
-use concord_checker::checker::{abort_check, catch_panic};
+use concord_search::invalid::abort_check;
+use concord_search::panics::catch_panic;
 
 use super::term::{Head, Term};
 use crate::property::{self, Property};

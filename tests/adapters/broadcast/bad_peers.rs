@@ -11,7 +11,7 @@ use std::thread;
 use std::time::Duration;
 
 use concord_adapters::gossip::{Gossip, GossipError, STALL};
-use concord_systems::broadcast::{PubSub as _, TOPIC};
+use concord_broadcast::{PubSub as _, TOPIC};
 
 use super::heartbeats::{LAST, Peer};
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use common::process::{again, next_line};
 use common::{seed, soak};
 use concord_adapters::gossip::Gossip;
-use concord_systems::broadcast::{Broadcaster, CAPACITY, Inbox, PubSub, Stop, TOPIC};
+use concord_broadcast::{Broadcaster, CAPACITY, Inbox, PubSub, Stop, TOPIC};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

@@ -7,7 +7,7 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use concord_adapters::gossip::{Gossip, GossipError};
-use concord_systems::broadcast::{Broadcaster, CAPACITY, PubSub, TOPIC};
+use concord_broadcast::{Broadcaster, CAPACITY, PubSub, TOPIC};
 use zeromq::{
     Endpoint, PubSocket, Socket as _, SocketRecv as _, SocketSend as _, SubSocket, ZmqMessage,
 };

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use concord_adapters::gossip::{Gossip, HEARTBEAT};
-use concord_systems::broadcast::PubSub as _;
+use concord_broadcast::PubSub as _;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

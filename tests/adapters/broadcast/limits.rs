@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 
 use concord_adapters::gossip::{Access, Gossip, GossipError, MAX_TOPIC, Options};
-use concord_systems::broadcast::{Broadcaster, CAPACITY, PubSub as _, TOPIC};
+use concord_broadcast::{Broadcaster, CAPACITY, PubSub as _, TOPIC};
 
 use super::heartbeats::{LAST, Peer};
 

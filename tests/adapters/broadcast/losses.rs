@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use concord_adapters::gossip::Gossip;
-use concord_systems::broadcast::{Broadcaster, CAPACITY, PubSub as _, TOPIC};
+use concord_broadcast::{Broadcaster, CAPACITY, PubSub as _, TOPIC};
 
 use super::heartbeats::{LAST, MORE, Peer};
 

@@ -10,8 +10,8 @@ use common::{seed, sized};
 use concord_adapters::Error;
 use concord_adapters::catalog::MvccStore;
 use concord_adapters::integrity::verify;
-use concord_systems::catalog::store::KeyRange;
-use concord_systems::catalog::{Error as StoreError, Store};
+use concord_catalog::store::KeyRange;
+use concord_catalog::{Error as StoreError, Store};
 
 use super::durability::CACHE;
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use common::{seed, sized};
 use concord_adapters::catalog::MvccStore;
-use concord_systems::catalog::{Error, Level, Store as _};
+use concord_catalog::{Error, Level, Store as _};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use concord_adapters::catalog::MvccStore;
-use concord_systems::catalog::durable::{next_route_id, snapshot, version};
-use concord_systems::catalog::route::{floor, overlap};
-use concord_systems::catalog::store::{CommitAt, KeyRange, Memory, Pair};
-use concord_systems::catalog::task::{Call, Task};
-use concord_systems::catalog::{Engine, EngineOptions, Error, Level, Route, Settings, Store};
+use concord_catalog::durable::{next_route_id, snapshot, version};
+use concord_catalog::route::{floor, overlap};
+use concord_catalog::store::{CommitAt, KeyRange, Memory, Pair};
+use concord_catalog::task::{Call, Task};
+use concord_catalog::{Engine, EngineOptions, Error, Level, Route, Settings, Store};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use common::process::{again, next_line, say};
 use common::{seed, soak};
 use concord_adapters::catalog::MvccStore;
-use concord_systems::catalog::Level;
+use concord_catalog::Level;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use concord_adapters::catalog::{MvccStore, Options, Watcher};
-use concord_systems::catalog::durable::Syncing;
-use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::{EngineOptions, Level, Route, SavePlan, Settings, Store, keys};
+use concord_catalog::durable::Syncing;
+use concord_catalog::shell::SharedEngine;
+use concord_catalog::{EngineOptions, Level, Route, SavePlan, Settings, Store, keys};
 
 const CACHE: usize = 1 << 20;
 
@@ -101,7 +101,7 @@ fn failed_sync_is_reported_and_retried() {
         ..Options::default()
     };
     let (tell, told) = mpsc::channel();
-    let failed = move |error: &concord_systems::catalog::Error| {
+    let failed = move |error: &concord_catalog::Error| {
         // The test stops receiving once the record is repaired.
         let _ = tell.send(error.code());
     };

@@ -1,6 +1,6 @@
 //! A seeded bug of the code around a replica, which the checks of causal order must find.
 
-use concord_systems::causal::replica::{Replica, Update};
+use concord_causal::replica::{Replica, Update};
 
 // Shared with the models, and included by path so that these tests do not build them.
 #[path = "../../../models/definitions/causal/world/raw.rs"]

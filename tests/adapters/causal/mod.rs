@@ -14,8 +14,8 @@ use std::fs;
 use std::io::Cursor;
 use std::path::Path;
 
-use concord_systems::causal::replay::replay;
-use concord_systems::replay::Outcome;
+use concord_causal::replay::replay;
+use concord_trace::Outcome;
 
 fn assert_conforms(path: &Path, what: &str) {
     let trace = fs::read(path).expect("it was recorded");

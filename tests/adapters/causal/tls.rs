@@ -18,10 +18,10 @@ use concord_adapters::causal::{
     Authority, Config, Event, Identity, Limits, Node, Peer, PeerStatus, Requests, Timeouts,
     write_certificates,
 };
-use concord_systems::causal::replica::transfer::{Connection, MIN_WINDOW, Transfers};
-use concord_systems::causal::trace::Look;
-use concord_systems::causal::{FramedRequest, Name, Node as Member, framed, replay};
-use concord_systems::replay::{Answer, Outcome};
+use concord_causal::replica::transfer::{Connection, MIN_WINDOW, Transfers};
+use concord_causal::trace::Look;
+use concord_causal::{FramedRequest, Name, Node as Member, framed, replay};
+use concord_trace::{Answer, Outcome};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -13,7 +13,7 @@ use common::{seed, sized};
 use concord_adapters::Durability;
 use concord_adapters::counter::{self, Cursor, Limits, Node, Options, Requests};
 use concord_adapters::peers::Peer;
-use concord_systems::counter::{DataKey, Direction};
+use concord_counter::{DataKey, Direction};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use tempfile::TempDir;

@@ -2,9 +2,9 @@
 
 use common::{seed, sized};
 use concord_adapters::{CounterTables, Database, Durability, SharedCounter};
-use concord_systems::counter::transfer::Config;
-use concord_systems::counter::{Direction, Generation};
-use concord_systems::merkle::driver::Backend as _;
+use concord_counter::transfer::Config;
+use concord_counter::{Direction, Generation};
+use concord_merkle::driver::Backend as _;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::Entries;
-use concord_systems::counter::{Direction, Generation};
+use concord_counter::transfer::Entries;
+use concord_counter::{Direction, Generation};
 
 pub(crate) const NODE: &str = "a";
 pub(crate) const KEYS: [&str; 3] = ["/LIKES/INCR/t1", "/LIKES/INCR/t2", "/TWEETS/VIEWS/t1"];

@@ -1,8 +1,8 @@
 //! Tests a counter's store on a disk whose failed syncs leave their writes only in the page cache.
 
 use concord_adapters::{Database, Durability, SharedCounter};
-use concord_systems::counter::transfer::Config;
-use concord_systems::counter::{Direction, Generation};
+use concord_counter::transfer::Config;
+use concord_counter::{Direction, Generation};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 

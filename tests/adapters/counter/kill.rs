@@ -9,8 +9,8 @@ use std::time::Duration;
 use common::process::{again, next_line, say};
 use common::{seed, soak};
 use concord_adapters::{CounterTables, Database, Durability, Offline, SharedCounter};
-use concord_systems::counter::{Direction, Generation};
-use concord_systems::merkle::driver::Backend;
+use concord_counter::{Direction, Generation};
+use concord_merkle::driver::Backend;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

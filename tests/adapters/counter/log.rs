@@ -10,9 +10,8 @@ use concord_adapters::integrity::verify;
 use concord_adapters::{
     CounterTables, Database, Durability, Error, Offline, OpenError, SharedCounter,
 };
-use concord_systems::counter::transfer::Config;
-use concord_systems::counter::wal;
-use concord_systems::counter::{Direction, Generation};
+use concord_counter::transfer::Config;
+use concord_counter::{Direction, Generation, wal};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use redb::{ReadableDatabase as _, TableDefinition};

@@ -13,7 +13,7 @@ use common::served::until;
 use concord_adapters::Durability;
 use concord_adapters::counter::{Config, Limits, Node};
 use concord_adapters::peers::{self, Peer};
-use concord_systems::counter::Direction;
+use concord_counter::Direction;
 use tempfile::TempDir;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];

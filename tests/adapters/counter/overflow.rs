@@ -8,13 +8,13 @@ use std::path::Path;
 
 use concord_adapters::counter::{Node, Options, PostError, RequestError};
 use concord_adapters::{CallError, CounterTables, Database, Durability, Offline, SharedCounter};
-use concord_systems::counter::Direction::{self, Decr, Incr};
-use concord_systems::counter::replay::replay;
-use concord_systems::counter::transfer::{Entries, Version};
-use concord_systems::counter::{Generation, MAX_AMOUNT};
-use concord_systems::merkle::driver::Backend;
-use concord_systems::replay::Outcome;
-use concord_systems::stats::Op;
+use concord_counter::Direction::{self, Decr, Incr};
+use concord_counter::replay::replay;
+use concord_counter::transfer::{Entries, Version};
+use concord_counter::{Generation, MAX_AMOUNT};
+use concord_merkle::driver::Backend;
+use concord_stats::Op;
+use concord_trace::Outcome;
 use tempfile::TempDir;
 
 use super::node::{KEY, add, config, reads, start};

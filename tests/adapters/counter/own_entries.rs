@@ -10,9 +10,9 @@ use common::peer::Peer;
 use common::served::until;
 use concord_adapters::counter::{Node, Options};
 use concord_adapters::{CounterTables, Database};
-use concord_systems::counter::Direction;
-use concord_systems::counter::transfer::{Entries, Version};
-use concord_systems::merkle::driver::Backend as _;
+use concord_counter::Direction;
+use concord_counter::transfer::{Entries, Version};
+use concord_merkle::driver::Backend as _;
 use tempfile::TempDir;
 
 use super::node::{KEY, add, config, start};

@@ -8,7 +8,7 @@ use common::peer::{Peer, framed};
 use common::proxy::Link;
 use common::served::until;
 use concord_adapters::counter::Node;
-use concord_systems::counter::Direction;
+use concord_counter::Direction;
 use tempfile::TempDir;
 use xxhash_rust::xxh3::xxh3_128;
 

@@ -15,9 +15,9 @@ use concord_adapters::counter::{
 };
 use concord_adapters::integrity::{self, OnDamage};
 use concord_adapters::{Database, Durability, Offline, SharedCounter};
-use concord_systems::counter::{Direction, Generation, replay, transfer};
-use concord_systems::replay::Outcome;
-use concord_systems::stats::{Op, Returns};
+use concord_counter::{Direction, Generation, replay, transfer};
+use concord_stats::{Op, Returns};
+use concord_trace::Outcome;
 use tempfile::TempDir;
 
 use super::node::{config, start};

@@ -9,7 +9,7 @@ use std::sync::mpsc::channel;
 
 use concord_adapters::counter::{Event, Node, Options};
 use concord_adapters::{CallError, Durability, Offline, SharedCounter};
-use concord_systems::stats::{Op, Returns};
+use concord_stats::{Op, Returns};
 use tempfile::TempDir;
 
 use super::node::{KEY, add, config, reads, start};

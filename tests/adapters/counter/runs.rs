@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use common::{full, seed, sized, soak};
 use concord_adapters::{CounterTables, Database, Durability, Offline, SharedCounter};
-use concord_systems::counter::transfer::{Config, Version};
-use concord_systems::counter::{Direction, Generation};
-use concord_systems::merkle::driver::Backend as _;
+use concord_counter::transfer::{Config, Version};
+use concord_counter::{Direction, Generation};
+use concord_merkle::driver::Backend as _;
 use rand::seq::index::sample;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use concord_adapters::counter::CallError;
 use concord_adapters::{CounterTables, Database, Durability, Offline, OpenError, SharedCounter};
-use concord_systems::counter::Direction;
-use concord_systems::merkle::driver::Backend as _;
+use concord_counter::Direction;
+use concord_merkle::driver::Backend as _;
 
 use super::watched::Watched;
 

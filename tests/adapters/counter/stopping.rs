@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use common::served::until;
 use concord_adapters::{CallError, Durability, Offline, SharedCounter};
-use concord_systems::counter::Direction;
+use concord_counter::Direction;
 
 use super::watched::Watched;
 

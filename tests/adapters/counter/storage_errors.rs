@@ -7,9 +7,9 @@ use common::{seed, sized};
 use concord_adapters::{
     CounterTables, Database, Durability, Error, MerkleTables, Offline, SharedCounter,
 };
-use concord_systems::counter::transfer::Entries;
-use concord_systems::merkle::driver::Backend;
-use concord_systems::stats::replay;
+use concord_counter::transfer::Entries;
+use concord_merkle::driver::Backend;
+use concord_stats::replay;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tempfile::TempDir;

@@ -8,7 +8,7 @@ use std::path::Path;
 use common::served::until;
 use concord_adapters::counter::Node;
 use concord_adapters::{Durability, Offline, SharedCounter};
-use concord_systems::counter::Direction;
+use concord_counter::Direction;
 use tempfile::TempDir;
 
 use super::node::{add, reads, start};

@@ -6,9 +6,9 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use concord_adapters::{CounterTables, Database, Durability, SharedCounter, StorageBackend};
-use concord_systems::counter::Generation;
-use concord_systems::counter::transfer::Config;
-use concord_systems::merkle::driver::Backend as _;
+use concord_counter::Generation;
+use concord_counter::transfer::Config;
+use concord_merkle::driver::Backend as _;
 
 use crate::simulated::{Flush, Simulated};
 

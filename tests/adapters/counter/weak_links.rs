@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
 use common::proxy::{Link, Proxy};
 use common::served::until;
-use concord_systems::counter::Direction;
+use concord_counter::Direction;
 use tempfile::TempDir;
 
 use super::node::{KEY, add, reads, start};

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use concord_adapters::integrity;
 use concord_adapters::pullsync::{Config, Event, Limits, Node, Options};
-use concord_systems::pullsync::{Address, Batches, Chunk, Mode, Real, Storage as _, chunk};
+use concord_pullsync::{Address, Batches, Chunk, Mode, Real, Storage as _, chunk};
 
 /// A timeout that only a hang reaches.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -10,11 +10,11 @@ use bytes::Bytes;
 use common::cases;
 use concord_adapters::Error;
 use concord_adapters::pullsync::{ChunkStore, Synced};
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::limits::{BINS, EPOCHS, MAX};
-use concord_systems::pullsync::process::Store as _;
-use concord_systems::pullsync::puller::Puller;
-use concord_systems::pullsync::{
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::limits::{BINS, EPOCHS, MAX};
+use concord_pullsync::process::Store as _;
+use concord_pullsync::puller::Puller;
+use concord_pullsync::{
     Address, Batches, Chunk, Disk, IntervalSet, Mode, Neighbour, Real, Storage, StoreError,
 };
 use proptest::collection::vec;

@@ -8,10 +8,10 @@ use bytes::Bytes;
 use concord_adapters::pullsync::transport::{
     Bounds, Connection, Side, Stream, TransportError, connect, receive,
 };
-use concord_systems::pullsync::Address;
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::message::Protocol;
-use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
+use concord_pullsync::Address;
+use concord_pullsync::error::Reason;
+use concord_pullsync::message::Protocol;
+use concord_pullsync::wire::{Kind, Message, Reader, frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Builder;

@@ -4,10 +4,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use concord_checker::history::Model as DataType;
+use concord_causal as causal;
+use concord_causal::replica::{Commit, Replica, Store, Update};
+use concord_causal::{FramedRequest, Group, Name, Settings};
+use concord_logs::history::Model as DataType;
 use concord_node::{Context, Node, Nodes, Scenario};
-use concord_systems::causal::replica::{Commit, Replica, Store, Update};
-use concord_systems::causal::{self, FramedRequest, Group, Name, Settings};
 use data_encoding::BASE64;
 use serde_json::{Value, json};
 

@@ -4,12 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use concord_checker::history::Model as DataType;
-use concord_node::{Context, Node, Nodes, Scenario};
-use concord_systems::counter::transfer::{
+use concord_counter::transfer::{
     Config, Incarnation, Message, Origin, RangeDigest, Replica, Reply, Version,
 };
-use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_counter::{DataKey, Direction, Generation};
+use concord_logs::history::Model as DataType;
+use concord_node::{Context, Node, Nodes, Scenario};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

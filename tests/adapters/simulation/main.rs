@@ -9,8 +9,8 @@ mod fifo;
 mod proofs;
 
 use common::{seed, soak};
-use concord_checker::Verdict;
 use concord_node::{Context, Node, Nodes, Scenario, Walks};
+use concord_search::model::Verdict;
 
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 

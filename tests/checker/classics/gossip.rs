@@ -1,7 +1,7 @@
 //! A grow-only counter that three nodes gossip. Each node increments its own entry of a vector and sends the vector to
 //! the others, which keep the maximum of each entry.
 
-use concord_checker::checker::{self, Bounds, Checkable, Claim, Fairness};
+use concord_search::model::{self, Bounds, Checkable, Claim, Fairness};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -57,7 +57,7 @@ impl Model for Gossip {
 
 impl Checkable for Gossip {
     fn bounds(&self) -> Bounds {
-        checker::bounds([("nodes", NODES), ("most", self.most.into())])
+        model::bounds([("nodes", NODES), ("most", self.most.into())])
     }
 
     fn kinds(&self) -> Vec<&'static str> {

@@ -1,7 +1,7 @@
 //! A walk to the right and up on a square grid. It has many levels with few states each, which gives breadth-first
 //! search the least parallelism.
 
-use concord_checker::checker::{self, Bounds, Checkable, Claim};
+use concord_search::model::{self, Bounds, Checkable, Claim, safety};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property};
 
@@ -54,13 +54,13 @@ impl Model for Grid {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        checker::safety(&self.claims())
+        safety(&self.claims())
     }
 }
 
 impl Checkable for Grid {
     fn bounds(&self) -> Bounds {
-        checker::bounds([("side", self.side)])
+        model::bounds([("side", self.side)])
     }
 
     fn kinds(&self) -> Vec<&'static str> {

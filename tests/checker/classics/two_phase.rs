@@ -3,7 +3,7 @@
 //!
 //! A state is one machine word, so that the model costs almost nothing and the search dominates.
 
-use concord_checker::checker::{self, Bound, Bounds, Checkable, Claim};
+use concord_search::model::{self, Bound, Bounds, Checkable, Claim, safety};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property, Representative};
 
@@ -158,13 +158,13 @@ impl Model for TwoPhase {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        checker::safety(&self.claims())
+        safety(&self.claims())
     }
 }
 
 impl Checkable for TwoPhase {
     fn bounds(&self) -> Bounds {
-        checker::bounds([("managers", self.managers)])
+        model::bounds([("managers", self.managers)])
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {

@@ -4,12 +4,15 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use concord_checker::checker::{Checkable, Claim, Job, Limits, Verdict, check};
+use concord_checker::borrowed::check;
 use concord_checker::cluster::{
     Action, ActionOf, Client, Cluster, ClusterBounds, Faults, Order, Publications, State, Timers,
     token,
 };
-use concord_checker::readable;
+use concord_checker::engine::Job;
+use concord_search::limits::Limits;
+use concord_search::model::{Checkable, Claim, Verdict};
+use concord_search::readable;
 use stateright::{Checker, Model};
 
 use crate::fixtures::cluster::{Toy, acknowledged_survives, bounds, claims, converged};
@@ -181,7 +184,7 @@ fn declared_action_kinds_depend_on_the_bounds() {
 
     // A crash can interrupt a fetch.
     let mut model = model;
-    concord_checker::checker::set_bound(&mut model, "crashes", 1).unwrap();
+    concord_search::model::set_bound(&mut model, "crashes", 1).unwrap();
     assert!(model.kinds().contains(&"give_up") && model.is_optional("give_up"));
     assert!(explore(&model, |_| {}).kinds.contains_key("give_up"));
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use concord_checker::Check;
-use concord_checker::checker::{Checkable, set_bound};
 use concord_checker::cluster::Faults;
+use concord_search::model::{Checkable, set_bound};
 use stateright::{Checker as _, Model};
 
 use super::{Register, State, Toy, bounds, enabled, initial, toy};
@@ -158,10 +158,9 @@ fn bounds_enable_outages_and_stateright_finds_the_same_states() {
             };
             let mut model = toy(protocol, bounds(&[2], faults(1, 1)));
             model.claims = |_| {
-                vec![concord_checker::checker::Claim::always(
-                    "explored",
-                    |_, _| true,
-                )]
+                vec![concord_search::model::Claim::always("explored", |_, _| {
+                    true
+                })]
             };
             for name in names {
                 set_bound(&mut model, name, 1).unwrap();

@@ -3,14 +3,15 @@
 use std::collections::{BTreeSet, HashSet};
 
 use concord_checker::Check;
-use concord_checker::check::model;
-use concord_checker::checker::Omission;
-use concord_checker::checker::{Checkable, Limits, MarkKind, RerunVerdict, Verdict};
 use concord_checker::cluster::{
     Action, ActionOf, ClientProgram, Cluster, ClusterBounds, Faults, Order, Outbox, Replica,
     Replicas, State, Timers, replicas,
 };
-use concord_checker::registry::{Budget, Subject as _};
+use concord_checker::registry::{Budget, Subject as _, model};
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::limits::Limits;
+use concord_search::model::{Checkable, MarkKind, Verdict};
+use concord_search::omission::Omission;
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 

@@ -1,7 +1,7 @@
 //! Tests that a lowered bound waives the requirements that it rules out, and no others.
 
-use concord_checker::checker::{Bounds, Checkable, Claim};
-use concord_checker::model;
+use concord_checker::registry::model;
+use concord_search::model::{Bounds, Checkable, Claim};
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! Tests that `--no-comparisons` skips the comparisons, says so, and hides no violated invariant.
 
-use concord_checker::model;
+use concord_checker::registry::model;
 use serde_json::Value;
 
 use super::*;

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use concord_checker::check::Named;
+use concord_checker::registry::Named;
 use concord_cli::{Console, command_with};
 
 /// Runs the command, asserts its exit code, and returns its output followed by its diagnostics.

@@ -4,10 +4,11 @@ use std::fs;
 use std::thread;
 use std::time::Duration;
 
-use concord_checker::checker::Walks;
 use concord_checker::crdt::{Convergence, Replicated, spec};
-use concord_checker::{Verdict, model};
+use concord_checker::engine::Walks;
+use concord_checker::registry::model;
 use concord_node::{Context, Node, Nodes, Scenario};
+use concord_search::model::Verdict;
 
 use super::*;
 
@@ -156,7 +157,7 @@ fn beacons(scenario: Scenario) -> Check<concord_node::Model> {
     Nodes::<Beacon>::cloned(scenario)
         .invariant("true", |_| true)
         .check()
-        .method(concord_checker::checker::Method::Search)
+        .method(concord_search::proof::Method::Search)
 }
 
 fn models() -> Vec<Named> {

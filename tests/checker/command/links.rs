@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use concord_checker::model;
+use concord_checker::registry::model;
 
 use super::*;
 

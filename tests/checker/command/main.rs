@@ -14,7 +14,7 @@ mod sampled;
 mod validate;
 
 use concord_checker::Check;
-use concord_checker::check::Named;
+use concord_checker::registry::Named;
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -72,7 +72,7 @@ fn assert_contains(text: &str, part: &str) {
 
 #[test]
 fn only_the_short_help_refers_to_the_long_help() {
-    let models = [concord_checker::model("q", queue(1, 1))];
+    let models = [concord_checker::registry::model("q", queue(1, 1))];
     assert!(command(&models, "simulate -h", 0).contains("More flags"));
     assert!(!command(&models, "simulate --help", 0).contains("More flags"));
 }

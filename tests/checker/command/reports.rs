@@ -2,8 +2,9 @@
 
 use std::fs;
 
-use concord_checker::checker::{Omission, Walks};
-use concord_checker::model;
+use concord_checker::engine::Walks;
+use concord_checker::registry::model;
+use concord_search::omission::Omission;
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Tests that `rerun` counts a bug as fixed only if its steps fail in no other way.
 
-use concord_checker::checker::RerunVerdict;
-use concord_checker::model;
+use concord_checker::registry::model;
+use concord_search::counterexample::rerun::RerunVerdict;
 use tempfile::TempDir;
 
 use super::*;

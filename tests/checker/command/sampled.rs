@@ -1,7 +1,7 @@
 //! Tests that a sampled model passes only if its walks have exercised it.
 
-use concord_checker::checker::Walks;
-use concord_checker::model;
+use concord_checker::engine::Walks;
+use concord_checker::registry::model;
 use serde_json::Value;
 
 use super::*;

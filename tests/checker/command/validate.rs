@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use concord_checker::conformance::{Conformance, Log};
+use concord_logs::conformance::{Conformance, Log};
 use serde_json::{Value, json};
 
 use super::*;
@@ -35,7 +35,7 @@ fn assert_code(mapping: &str, text: &str, flags: &str, code: u8) -> String {
         "validate q {0}/log --mapping {0}/mapping {flags}",
         directory.path().display()
     );
-    let models = [concord_checker::model("q", queue(3, 3))];
+    let models = [concord_checker::registry::model("q", queue(3, 3))];
     command(&models, arguments.trim_end(), code);
     validated.to_string()
 }

@@ -20,7 +20,7 @@ pub(crate) fn command_for<R: Replicated + 'static>(
     arguments: &str,
 ) -> (u8, String) {
     let arguments = ["sets"].into_iter().chain(arguments.split(' '));
-    let models = [concord::model(name, check)];
+    let models = [concord_checker::registry::model(name, check)];
     let (mut input, mut output, mut errors) = (&b""[..], Vec::new(), Vec::new());
     let mut console = Console {
         input: &mut input,

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use concord::checker::Walks;
+use concord::Check;
 use concord::crdt::spec::{self, Specification};
 use concord::crdt::{Convergence, Delivery, Replicated as _, Schedule};
-use concord::{Check, Verdict};
+use concord_checker::engine::Walks;
+use concord_search::model::Verdict;
 
 use crate::textbook::{or_set, rga};
 use crate::{Bag, violation};

@@ -1,8 +1,10 @@
 //! A default check lets a sync overtake an operation.
 
-use concord::checker::{RerunVerdict, Walks};
+use concord::Check;
 use concord::crdt::{Convergence, Delivery, Replicated};
-use concord::{Check, Verdict};
+use concord_checker::engine::Walks;
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::model::Verdict;
 
 use crate::command::command_for;
 use crate::{Bag, violation};

@@ -5,9 +5,11 @@ use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, Hash};
 use std::sync::{Arc, Mutex};
 
-use concord::checker::{Counterexample, Walks};
+use concord::Check;
 use concord::crdt::{Convergence, ConvergenceModel, Delivery, Replicated};
-use concord::{Check, Verdict};
+use concord_checker::engine::Walks;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::model::Verdict;
 use foldhash::quality::FixedState;
 use fuzzer::{sized, soak};
 use rand::{RngExt as _, SeedableRng as _};

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
 
-use concord::Disk;
-use concord::Verdict;
 use concord::crdt::{Convergence, Delivery, Replicated as _, Schedule, schedules};
+use concord_search::disk::Disk;
+use concord_search::model::Verdict;
 
 use crate::textbook::{or_set, pn_counter, rga};
 use crate::{Bag, naive_set, violation};
@@ -106,7 +106,7 @@ fn violation_beyond_the_lookahead_is_found() {
 #[test]
 fn a_saved_counterexample_reruns_until_the_type_is_fixed() {
     let saved = serde_json::to_vec(&violation(or_set(true)).saved()).unwrap();
-    let saved = concord::checker::Saved::read(&saved).unwrap();
+    let saved = concord_search::counterexample::explanation::Saved::read(&saved).unwrap();
     assert!(!saved.explanation.unwrap().conclusion.is_empty());
     let mut recorded = saved.counterexample;
     assert_eq!(or_set(true).replicas(2).rerun(&recorded).exit_code(), 0);

@@ -6,8 +6,8 @@ use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use concord::Verdict;
 use concord::crdt::{Convergence, Delivery, Replicated, Report};
+use concord_search::model::Verdict;
 
 use crate::{Bag, violation};
 

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use concord::Check;
-use concord::checker::Walks;
 use concord::crdt::spec::{self, Edit, MapOp, SetOp, Specification};
 use concord::crdt::{Convergence, Delivery, Replicated};
+use concord_checker::engine::Walks;
 use fuzzer::{full, seed, soak};
 
 use crate::violation;

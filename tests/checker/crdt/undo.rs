@@ -1,9 +1,9 @@
 //! The list specification with undo accepts each common design, and rejects seeded bugs.
 
 use concord::Check;
-use concord::checker::Walks;
 use concord::crdt::spec::{self, Edit, UndoableEdit};
 use concord::crdt::{Convergence, Delivery, Replicated};
+use concord_checker::engine::Walks;
 
 use fuzzer::{seed, soak};
 

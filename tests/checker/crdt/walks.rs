@@ -332,7 +332,7 @@ fn a_walk_reruns_until_the_type_is_fixed() {
     let check = |bug| with_transactions(ledger(bug));
     let saved = violation(check(Some(Bug::CommitsLast))).saved();
     let saved = serde_json::to_vec(&saved).unwrap();
-    let recorded = concord::checker::Saved::read(&saved)
+    let recorded = concord_search::counterexample::explanation::Saved::read(&saved)
         .unwrap()
         .counterexample;
     let exit_code = |check: Convergence<Ledger>| check.rerun(&recorded).exit_code();

@@ -1,8 +1,7 @@
 //! A counterexample opens with the assumptions that it breaks, and with no others.
 
 use concord_checker::Check;
-use concord_checker::check::Assumption;
-use concord_checker::checker::{Claim, Verdict};
+use concord_search::model::{Assumption, Claim, Verdict};
 use stateright::{Model, Property};
 
 /// A tank that is filled to level 2, and may leak once it is full.

@@ -4,7 +4,10 @@ use std::collections::HashSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use concord_checker::Check;
-use concord_checker::checker::{Claim, Disk, Fairness, RerunVerdict, SearchError, Verdict, safety};
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::model::{Claim, Fairness, Verdict, safety};
 use stateright::actor::{Actor, ActorModel, ActorModelAction, Id, Network, Out};
 use stateright::{Checker as _, Expectation, Model, Property};
 

@@ -4,14 +4,16 @@ use std::cell::Cell;
 use std::collections::HashSet;
 use std::iter::successors;
 
-use concord_checker::check::{Check, Named, Searchable, model};
-use concord_checker::checker::{
-    Claim, Disk, Fairness, Judgement, Outcome, Reproduction, Saved, Verdict,
-};
+use concord_checker::Check;
 use concord_checker::cluster::{
     ActionOf, ClientProgram, Cluster, ClusterBounds, Outbox, Replica, Replicas, State, replicas,
 };
-use concord_checker::registry::{Budget, Reduction, Subject as _};
+use concord_checker::engine::{Judgement, Outcome};
+use concord_checker::registry::{Budget, Named, Reduction, Subject as _, model};
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::rerun::Reproduction;
+use concord_search::disk::Disk;
+use concord_search::model::{Claim, Fairness, Searchable, Verdict};
 use serde::Serialize;
 use stateright::Model;
 

@@ -8,10 +8,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use concord_checker::Check;
-use concord_checker::checker::{
-    Checkable, Disk, Job, Judgement, Limits, Notice, Observer, Outcome, Progress, SearchError,
-    Stop, check_on_disk,
-};
+use concord_checker::borrowed::check_on_disk;
+use concord_checker::engine::{Job, Judgement, Outcome};
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
+use concord_search::model::Checkable;
 use stateright::Model;
 
 use super::line::Line;

@@ -5,9 +5,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use concord_checker::Check;
-use concord_checker::checker::{
-    Checkable, Disk, Limits, Outcome, Process, SearchError, Stop, check_distributed,
-};
+use concord_checker::borrowed::check_distributed;
+use concord_checker::engine::Outcome;
+use concord_distributed::Process;
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Stop};
+use concord_search::model::Checkable;
 
 use super::disk::JOB;
 use super::line::Line;

@@ -1,6 +1,7 @@
 //! Tests of the Graphviz output of state graphs.
 
-use concord_checker::checker::{digest, draw};
+use concord_checker::borrowed::draw;
+use concord_search::digest::digest;
 
 use super::graph::{Graph, arrow, plain};
 

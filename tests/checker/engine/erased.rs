@@ -2,9 +2,13 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use concord_checker::check::{Check, Named, Searchable, erased_model_with, model_with};
-use concord_checker::checker::{Disk, Judgement, Outcome};
-use concord_checker::registry::{Budget, Precompiled, Subject as _};
+use concord_checker::Check;
+use concord_checker::engine::{Judgement, Outcome};
+use concord_checker::registry::{
+    Budget, Named, Precompiled, Subject as _, erased_model_with, model_with,
+};
+use concord_search::disk::Disk;
+use concord_search::model::Searchable;
 use stateright::Model;
 
 use super::{stable, threads};

@@ -1,6 +1,6 @@
 //! Tests of liveness checking on hand-written graphs.
 
-use concord_checker::checker::{Fairness, Verdict};
+use concord_search::model::{Fairness, Verdict};
 use stateright::{Checker, Model};
 
 use super::graph::{Arrow, Graph, arrow, plain};
@@ -280,8 +280,8 @@ impl Model for Ring {
     }
 }
 
-impl concord_checker::checker::Checkable for Ring {
-    fn bounds(&self) -> concord_checker::checker::Bounds {
+impl concord_search::model::Checkable for Ring {
+    fn bounds(&self) -> concord_search::model::Bounds {
         self.0.bounds()
     }
 
@@ -301,10 +301,10 @@ impl concord_checker::checker::Checkable for Ring {
         self.0.describe(arrow)
     }
 
-    fn claims(&self) -> Vec<concord_checker::checker::Claim<Self>> {
-        vec![concord_checker::checker::Claim {
+    fn claims(&self) -> Vec<concord_search::model::Claim<Self>> {
+        vec![concord_search::model::Claim {
             name: "live",
-            goal: concord_checker::checker::Goal::Eventually(|_, _| false),
+            goal: concord_search::model::Goal::Eventually(|_, _| false),
             fairness: Fairness::default(),
         }]
     }

@@ -1,6 +1,8 @@
 //! Tests on three gossiping counters.
 
-use concord_checker::checker::{Fairness, Judgement, Verdict, peer};
+use concord_checker::engine::Judgement;
+use concord_search::model::baseline::peer;
+use concord_search::model::{Fairness, Verdict};
 
 use super::{
     assert_reproduces, assert_same_for_any_threads, counterexample, run, run_variant, threads,

@@ -1,6 +1,6 @@
 //! A test model that is defined by an explicit list of transitions.
 
-use concord_checker::checker::{Bounds, Checkable, Claim, Fairness, Goal};
+use concord_search::model::{Bounds, Checkable, Claim, Fairness, Goal};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property};
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use concord_checker::checker::{
-    Job, Judgement, Limits, Observer, Outcome, Progress, Report, Stop, Verdict,
-};
+use concord_checker::engine::{Job, Judgement, Outcome, Report};
+use concord_search::limits::{Limits, Observer, Progress, Stop};
+use concord_search::model::Verdict;
 
 use super::graph::{Graph, plain};
 use super::line::Line;

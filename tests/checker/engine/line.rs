@@ -1,6 +1,7 @@
 //! Tests of paths and counterexamples, on a model that is a single chain of states.
 
-use concord_checker::checker::{Bounds, Checkable, Claim, Fairness, Goal, Judgement, Verdict};
+use concord_checker::engine::Judgement;
+use concord_search::model::{Bounds, Checkable, Claim, Fairness, Goal, Verdict};
 use serde::{Deserialize, Serialize};
 use stateright::{Checker, Model, Property};
 

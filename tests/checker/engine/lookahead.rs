@@ -11,8 +11,8 @@ use concord_search::fingerprint::hash;
 use fuzzer::{sized, soak};
 use stateright::Model;
 
-use concord_checker::checker::Verdict;
 use concord_checker::{Check, Checked};
+use concord_search::model::Verdict;
 
 /// A pseudo-random graph model whose states own heap memory, so that the lookahead applies.
 #[derive(Clone, Default)]

@@ -29,10 +29,12 @@ mod soundness;
 mod two_phase;
 mod walks;
 
-use concord_checker::checker::{
-    Checkable, Counterexample, Job, Limits, Outcome, PropertyVerdict, Rerun, RerunVerdict, Verdict,
-    check, rerun,
-};
+use concord_checker::borrowed::{check, rerun};
+use concord_checker::engine::{Job, Outcome, PropertyVerdict};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::{Rerun, RerunVerdict};
+use concord_search::limits::Limits;
+use concord_search::model::{Checkable, Verdict};
 use serde_json::Value;
 
 /// Checks `model`, expecting all its properties to hold.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use concord_checker::checker::Omission;
-use concord_checker::checker::{Bounds, Checkable, Claim, Verdict};
 use concord_checker::{Check, Checked};
 use concord_search::defects::start_lookahead_early;
+use concord_search::model::{Bounds, Checkable, Claim, Verdict};
+use concord_search::omission::Omission;
 use stateright::Model;
 
 /// The number of steps after which a model ends, so that a search that is lost in it fails its test.

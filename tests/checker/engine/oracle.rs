@@ -4,7 +4,8 @@
 //! It shares no code with the checker. An infinite fair path visits some set of states infinitely often, so trying all
 //! sets suffices. Taking every transition inside a set is the fairest way to stay in it.
 
-use concord_checker::checker::{Counterexample, digest};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::digest::digest;
 
 use super::graph::{Arrow, Form, Graph, KINDS};
 

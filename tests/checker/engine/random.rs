@@ -1,7 +1,12 @@
 //! Tests that liveness checking agrees with a brute-force oracle on random graphs.
 
 use concord_checker::Check;
-use concord_checker::checker::{Disk, Fairness, Process, Trial, Verdict, Walks, trial};
+use concord_checker::borrowed::trial;
+use concord_checker::engine::Walks;
+use concord_distributed::Process;
+use concord_search::counterexample::rerun::Trial;
+use concord_search::disk::Disk;
+use concord_search::model::{Fairness, Verdict};
 use fuzzer::{full, sized};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -144,7 +149,7 @@ proptest! {
 
     #[test]
     fn truncated_search_gives_only_sound_verdicts(graph in graphs(), most in 0_usize..8) {
-        let limits = concord_checker::checker::Limits { max_states: Some(most), ..threads(1) };
+        let limits = concord_search::limits::Limits { max_states: Some(most), ..threads(1) };
         let outcome = run(&graph, &limits);
         match verdict(&outcome, "live") {
             Verdict::Violated => {

@@ -1,6 +1,8 @@
 //! Tests of replaying counterexamples, on the original model and on changed ones.
 
-use concord_checker::checker::{Counterexample, Rerun, RerunVerdict, Trial, rerun, trial};
+use concord_checker::borrowed::{rerun, trial};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::{Rerun, RerunVerdict, Trial};
 use serde_json::json;
 
 use super::graph::{Graph, arrow, plain};

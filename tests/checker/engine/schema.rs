@@ -1,6 +1,9 @@
 //! Tests that the JSON documents match their schemas, down to the order of fields.
 
-use concord_checker::checker::{Counterexample, Judgement, Report, Rerun, digest};
+use concord_checker::engine::{Judgement, Report};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::Rerun;
+use concord_search::digest::digest;
 use serde_json::json;
 
 use super::graph::{Graph, arrow, plain};

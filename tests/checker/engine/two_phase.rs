@@ -1,6 +1,7 @@
 //! Tests on two-phase commit, whose state counts are published.
 
-use concord_checker::checker::{Judgement, peer};
+use concord_checker::engine::Judgement;
+use concord_search::model::baseline::peer;
 
 use super::{assert_same_for_any_threads, run, stable, threads};
 use crate::fixtures::two_phase::of_managers;

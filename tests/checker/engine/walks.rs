@@ -1,7 +1,8 @@
 //! Tests the fair steps and the weights of random walks.
 
-use concord_checker::checker::{Verdict, Walks};
+use concord_checker::engine::Walks;
 use concord_checker::{Check, Checked};
+use concord_search::model::Verdict;
 use stateright::Model;
 
 use super::graph::{Graph, arrow, plain};

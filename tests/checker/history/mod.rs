@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use concord_checker::history::*;
+use concord_logs::history::*;
 use fuzzer::{sized, soak};
 use serde_json::{Value, json};
 

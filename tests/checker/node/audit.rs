@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use concord_checker::check::{Named, model, model_with};
-use concord_checker::checker::{Disk, Process};
-use concord_checker::{Check, Checked, Verdict};
+use concord_checker::registry::{Named, model, model_with};
+use concord_checker::{Check, Checked};
+use concord_distributed::Process;
 use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
+use concord_search::disk::Disk;
+use concord_search::model::Verdict;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};

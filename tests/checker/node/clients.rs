@@ -1,9 +1,9 @@
 //! Several clients at one node, whose calls overlap.
 
-use concord_checker::Verdict;
-use concord_checker::checker::RerunVerdict;
-use concord_checker::history::Model as DataType;
+use concord_logs::history::Model as DataType;
 use concord_node::{Context, Node, Nodes, Scenario, Walks};
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::model::Verdict;
 use fuzzer::seed;
 use serde_json::{Value, json};
 

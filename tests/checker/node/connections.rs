@@ -1,8 +1,11 @@
 //! Connections of nodes in Rust. `tests/network` compares their rules with a naive explorer.
 
-use concord_checker::checker::{Saved, Walks};
-use concord_checker::{Checked, Verdict, model};
+use concord_checker::Checked;
+use concord_checker::engine::Walks;
+use concord_checker::registry::model;
 use concord_node::{Connection, ConnectionEvent, Context, Method, Model, Node, Nodes, Scenario};
+use concord_search::counterexample::explanation::Saved;
+use concord_search::model::Verdict;
 
 /// Node 1 sends the numbers 1 to 3 to node 0, on a connection or as messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

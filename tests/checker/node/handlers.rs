@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use concord_checker::history::Model as DataType;
-use concord_checker::{Checked, Verdict};
+use concord_checker::Checked;
+use concord_logs::history::Model as DataType;
 use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
+use concord_search::model::Verdict;
 
 /// The behaviour of [`Ids`].
 #[derive(Clone, Copy, PartialEq)]

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use concord_checker::checker::RerunVerdict;
-use concord_checker::{Checked, Verdict};
+use concord_checker::Checked;
 use concord_node::{Context, Model, Node, Nodes, Scenario};
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::model::Verdict;
 
 const GRANTED: Duration = Duration::from_secs(60);
 const TRUSTED: Duration = Duration::from_secs(5);

@@ -3,9 +3,11 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use concord_checker::checker::{RerunVerdict, States, tell};
-use concord_checker::{Checked, Verdict};
+use concord_checker::Checked;
 use concord_node::{Context, Model, Node, Nodes, Scenario, Walks};
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::counterexample::text::{States, tell};
+use concord_search::model::Verdict;
 
 const TICK: Duration = Duration::from_millis(10);
 const MINUTE: Duration = Duration::from_secs(60);

@@ -27,7 +27,7 @@ mod twin;
 mod values;
 mod walks;
 
-use concord_checker::check::Named;
+use concord_checker::registry::Named;
 
 #[track_caller]
 fn command(models: Vec<Named>, arguments: &str, code: u8) -> String {

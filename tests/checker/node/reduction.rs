@@ -5,10 +5,13 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use concord_checker::checker::{AuditReport, Bounds, Diagnostics, Disk, Limits, Progress};
+use concord_checker::Check;
 use concord_checker::cluster::{ActionOf, Faults};
-use concord_checker::{Check, Verdict};
 use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
+use concord_search::diagnostics::{AuditReport, Diagnostics};
+use concord_search::disk::Disk;
+use concord_search::limits::{Limits, Progress};
+use concord_search::model::{Bounds, Verdict};
 use fuzzer::{seed, sized, soak};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

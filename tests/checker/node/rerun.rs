@@ -3,9 +3,10 @@
 use std::fs;
 use std::time::Duration;
 
-use concord_checker::checker::{RerunVerdict, Saved};
-use concord_checker::model;
+use concord_checker::registry::model;
 use concord_node::{Context, Node, Nodes, Scenario};
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::rerun::RerunVerdict;
 use fuzzer::{seed, sized, soak};
 use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;

@@ -2,9 +2,8 @@
 
 use std::fs;
 
-use concord_checker::check::Named;
-use concord_checker::history::Model;
-use concord_checker::model;
+use concord_checker::registry::{Named, model};
+use concord_logs::history::Model;
 use concord_node::{Context, Node, Nodes, Scenario};
 use serde_json::{Value, json};
 

@@ -7,8 +7,8 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use concord_checker::Verdict;
 use concord_node::{Context, Method, Node, Nodes, Scenario, Walks};
+use concord_search::model::Verdict;
 use fuzzer::{seed, sized, soak};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};

@@ -342,7 +342,7 @@ fn consistency_level_reads_infinity_as_an_unset_register() {
         let checked = plain.config([f64::INFINITY; 2]).run();
         assert_eq!(
             checked.verdict(level),
-            concord_checker::Verdict::Holds,
+            concord_search::model::Verdict::Holds,
             "{checked}"
         );
         let optional = Nodes::<Viewer<Option<f64>>>::replayed(scenario());

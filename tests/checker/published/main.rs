@@ -16,8 +16,13 @@ use classics::gossip::{Action, Gossip};
 use classics::grid::Grid;
 use classics::paxos;
 use classics::two_phase::TwoPhase;
-use concord_checker::checker::{Checkable, Job, Judgement, Limits, Outcome, check, peer};
-use concord_checker::{Check, Disk, Verdict};
+use concord_checker::Check;
+use concord_checker::borrowed::check;
+use concord_checker::engine::{Job, Judgement, Outcome};
+use concord_search::disk::Disk;
+use concord_search::limits::Limits;
+use concord_search::model::baseline::peer;
+use concord_search::model::{Checkable, Verdict};
 use fuzzer::{full, sized, soak};
 use stateright::{Checker as _, Model};
 

@@ -6,8 +6,9 @@ use std::path::Path;
 use std::{env, thread};
 
 use crate::process::again;
-use concord_checker::checker::Process;
-use concord_checker::{Check, Checked, Disk};
+use concord_checker::{Check, Checked};
+use concord_distributed::Process;
+use concord_search::disk::Disk;
 use stateright::Expectation::Always;
 use stateright::actor::{Actor, ActorModel, Id, Out, model_timeout};
 

@@ -1,6 +1,7 @@
 //! A large search ends once every property is decided.
 
-use concord_checker::{Check, Checked, Verdict};
+use concord_checker::{Check, Checked};
+use concord_search::model::Verdict;
 use fuzzer::soak;
 use stateright::Model;
 

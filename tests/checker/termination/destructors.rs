@@ -4,16 +4,18 @@ use std::borrow::Cow;
 use std::process::Command;
 use std::{env, fs};
 
-use concord_checker::checker::{Disk, Walks};
+use concord_checker::Check;
 use concord_checker::cluster::{
     ClientProgram, Cluster, ClusterBounds, Outbox, Replica, Replicas, replicas,
 };
 use concord_checker::crdt::{Convergence, Replicated};
+use concord_checker::engine::Walks;
 use concord_checker::processes::{Part, Parts, Processes};
-use concord_checker::{Check, model};
+use concord_checker::registry::model;
 use concord_cli::command_with;
 use concord_cli::internal::with_process_console;
 use concord_node::{Context, Node, Nodes, Scenario};
+use concord_search::disk::Disk;
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 use stateright::actor::{Actor, ActorModel, Id, Out};

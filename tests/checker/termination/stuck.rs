@@ -4,9 +4,11 @@ use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::process::{self, Child, Command, Stdio};
 use std::{env, fs, thread};
 
-use concord_checker::checker::ENDLESS;
-use concord_checker::{Check, Verdict, model};
+use concord_checker::Check;
+use concord_checker::registry::model;
 use concord_cli::{Console, command_with};
+use concord_search::invalid::ENDLESS;
+use concord_search::model::Verdict;
 use serde_json::Value;
 use stateright::Model;
 

@@ -5,9 +5,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use concord_checker::checker::{Method, RerunVerdict, Walks};
-use concord_checker::{Check, Verdict};
+use concord_checker::Check;
+use concord_checker::engine::Walks;
 use concord_node::{Context, Model, Node, Nodes, Scenario};
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::model::Verdict;
+use concord_search::proof::Method;
 
 const SEED: u64 = 1;
 

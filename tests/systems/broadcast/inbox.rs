@@ -3,8 +3,8 @@
 use std::num::NonZeroU64;
 use std::thread;
 
-use concord_systems::broadcast::call::Reason;
-use concord_systems::broadcast::{Inbox, Receipt, Stop};
+use concord_broadcast::call::Reason;
+use concord_broadcast::{Inbox, Receipt, Stop};
 
 /// Returns an inbox with all fixes enabled.
 pub(crate) fn inbox_of<M>(capacity: u64) -> Inbox<M> {

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 
-use concord_systems::broadcast::call::Reason;
-use concord_systems::broadcast::{Inbox, Receipt, Stop};
+use concord_broadcast::call::Reason;
+use concord_broadcast::{Inbox, Receipt, Stop};
 
 use super::inbox::inbox_of;
 

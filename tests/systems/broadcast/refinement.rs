@@ -4,10 +4,10 @@
 use std::num::NonZeroU64;
 
 use common::cases;
-use concord_systems::broadcast::call::{Choice, Reason};
-use concord_systems::broadcast::machine::{CallId, Input, Output, State};
-use concord_systems::broadcast::{Broadcaster, Dequeued, Inbox, PubSub, Receipt, Stop};
-use concord_systems::machine::Machine;
+use concord_base::machine::Machine;
+use concord_broadcast::call::{Choice, Reason};
+use concord_broadcast::machine::{CallId, Input, Output, State};
+use concord_broadcast::{Broadcaster, Dequeued, Inbox, PubSub, Receipt, Stop};
 use proptest::prelude::*;
 
 use super::wakes::Task;

@@ -2,8 +2,8 @@
 
 use common::formats::{Format, assert_loads_as};
 use common::{assert_round_trip, cases};
-use concord_systems::broadcast::call::Reason;
-use concord_systems::broadcast::{Counts, Dequeued, Receipt, Stop};
+use concord_broadcast::call::Reason;
+use concord_broadcast::{Counts, Dequeued, Receipt, Stop};
 use proptest::prelude::*;
 use serde::Serialize;
 

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use common::{cases, check_law};
-use concord_systems::broadcast::{Dequeued, Inbox, Stop};
+use concord_broadcast::{Dequeued, Inbox, Stop};
 use proptest::prelude::*;
 
 use super::inbox::inbox_of;

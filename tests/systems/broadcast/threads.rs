@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
 use common::soak;
-use concord_systems::broadcast::{Broadcaster, CAPACITY, Dequeued, PubSub, Receipt, Stop, TOPIC};
+use concord_broadcast::{Broadcaster, CAPACITY, Dequeued, PubSub, Receipt, Stop, TOPIC};
 
 use super::inbox::inbox_of;
 

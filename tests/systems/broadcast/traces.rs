@@ -3,8 +3,8 @@
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::broadcast::replay::{replay, replay_against};
-use concord_systems::replay::{Reference, Replayed};
+use concord_broadcast::replay::{replay, replay_against};
+use concord_trace::{Reference, Replayed};
 use serde_json::{Value, json};
 
 pub(crate) const SAMPLE: &str = include_str!("../../broadcast/traces/broadcast-sample.jsonl");

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
 use common::cases;
-use concord_systems::broadcast::call::Reason;
-use concord_systems::broadcast::shell::Signal;
-use concord_systems::broadcast::{Dequeued, Inbox, Stop};
+use concord_broadcast::call::Reason;
+use concord_broadcast::shell::Signal;
+use concord_broadcast::{Dequeued, Inbox, Stop};
 use proptest::prelude::*;
 
 use super::inbox::inbox_of;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use common::{cases, seed, soak};
-use concord_systems::catalog::index::Index;
+use concord_catalog::index::Index;
 use proptest::prelude::*;
 use quickcheck::quickcheck;
 use rand::SeedableRng as _;

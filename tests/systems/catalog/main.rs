@@ -15,7 +15,7 @@ mod traces;
 
 use std::num::NonZeroU64;
 
-use concord_systems::catalog::EngineOptions;
+use concord_catalog::EngineOptions;
 
 fn with_default_route() -> EngineOptions {
     EngineOptions {

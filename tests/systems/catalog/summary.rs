@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use common::assert_distinct;
-use concord_systems::catalog::codec::encode_route;
-use concord_systems::catalog::durable::{self, Adopting, Split, Step};
-use concord_systems::catalog::store::summary::TableInfo;
-use concord_systems::catalog::store::{CommitAt, Memory, Mutation};
-use concord_systems::catalog::task::Returned;
-use concord_systems::catalog::{
+use concord_catalog::codec::encode_route;
+use concord_catalog::durable::{self, Adopting, Split, Step};
+use concord_catalog::store::summary::TableInfo;
+use concord_catalog::store::{CommitAt, Memory, Mutation};
+use concord_catalog::task::Returned;
+use concord_catalog::{
     Call, Engine, EngineOptions, Error, Level, Route, Settings, SplitPlan, Store as _, Task, keys,
 };
 

@@ -13,8 +13,8 @@ use std::io::Cursor;
 
 use common::alterations::{steps, with};
 use common::notation;
-use concord_systems::catalog::replay::replay;
-use concord_systems::replay::Replayed;
+use concord_catalog::replay::replay;
+use concord_trace::Replayed;
 use serde_json::Value;
 
 const SAMPLE: &str = include_str!("../../catalog/traces/catalog-sample.jsonl");

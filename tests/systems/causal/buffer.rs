@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use common::formats::{Format, assert_loads_as};
 use common::{assert_distinct, assert_refused, assert_round_trip, cases, check_law};
-use concord_systems::causal::{
+use concord_causal::{
     BufferError, CausalBuffer, Clock, Gap, MessageId, Node, SavedBuffer, Stamped,
 };
 use fuzzer::Fuzzer;

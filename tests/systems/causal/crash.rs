@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::causal::replay::{
+use concord_causal::replay::{
     Change, CrashPoint, Disk, Input, Output, Profile, Record, RecoverError, Settings, State, Write,
 };
-use concord_systems::causal::{Clock, Node};
+use concord_causal::{Clock, Node};
 use proptest::prelude::*;
 
 use crate::driver::{PROFILES, Replica, abc, append, create, delete, opaque, settings, transfer};
@@ -144,7 +144,7 @@ fn a_torn_transfer_leaves_its_complete_records() {
             Profile::Framed => {
                 let first = node.settings.profile;
                 assert_eq!(first, Profile::Framed);
-                let (_, first) = concord_systems::causal::framed::first_frame(&bytes)
+                let (_, first) = concord_causal::framed::first_frame(&bytes)
                     .expect("a bulk begins with a frame");
                 assert!(first < bytes.len(), "two messages");
                 vec![first, bytes.len()]

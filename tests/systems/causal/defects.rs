@@ -2,9 +2,9 @@
 //! (spec 9).
 
 use bytes::Bytes;
-use concord_systems::causal::Clock;
-use concord_systems::causal::replay::strategy::{ClockSave, Malformed, Removal, TornTail};
-use concord_systems::causal::replay::{
+use concord_causal::Clock;
+use concord_causal::replay::strategy::{ClockSave, Malformed, Removal, TornTail};
+use concord_causal::replay::{
     Applied, CrashPoint, Halt, Input, LogName, Output, Profile, Settings, Strategies, Write,
 };
 
@@ -201,7 +201,7 @@ fn in_place_truncation_also_corrupts_the_send_log() {
     submit(&mut node, "M");
     node.ack(1, 1).expect("it was sent");
     let seq = 1;
-    let peer = concord_systems::causal::Node(2);
+    let peer = concord_causal::Node(2);
     node.crash_after(2, Input::Ack { peer, seq });
     assert_eq!(node.state.unconfirmed().count(), 3);
     assert_eq!(wires(&mut node, 1).len(), 3, "garbage in the middle");

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use common::{cases, sized};
-use concord_systems::causal::replay::{Deliverability, Duplicates, Found, Message, Pending, Scan};
-use concord_systems::causal::{Clock, Node};
+use concord_causal::replay::{Deliverability, Duplicates, Found, Message, Pending, Scan};
+use concord_causal::{Clock, Node};
 use proptest::prelude::*;
 use proptest::sample::select;
 use quickcheck::{Arbitrary, Gen, TestResult, quickcheck};

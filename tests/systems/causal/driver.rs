@@ -4,12 +4,12 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::replay::{
+use concord_base::machine::Machine as _;
+use concord_causal::replay::{
     AckError, Applied, CrashPoint, Disk, FlushError, Flushed, Input, Output, Profile, ReceiveError,
     Received, Recovered, Request, Settings, State, Strategies, SubmitError, TextRequest,
 };
-use concord_systems::causal::{Clock, FramedRequest, Group, Name, Node, Submitted, framed};
-use concord_systems::machine::Machine as _;
+use concord_causal::{Clock, FramedRequest, Group, Name, Node, Submitted, framed};
 
 pub(crate) const PROFILES: [Profile; 2] = [Profile::Text, Profile::Framed];
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use bytes::Bytes;
-use concord_systems::causal::replay::{
+use concord_base::machine::Machine as _;
+use concord_causal::replay::{
     Change, Disk, Input, Message, Output, Profile, Request, State, Strategies, TextRequest, Write,
 };
-use concord_systems::causal::{FramedRequest, Name, Node};
-use concord_systems::machine::Machine as _;
+use concord_causal::{FramedRequest, Name, Node};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

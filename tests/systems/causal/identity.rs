@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use common::assert_distinct;
-use concord_systems::causal::replay::{
-    Entry, Input, Log, Message, Pending, Profile, Scan, Strategies,
-};
+use concord_causal::replay::{Entry, Input, Log, Message, Pending, Profile, Scan, Strategies};
 
 use crate::driver::{abc, create};
 

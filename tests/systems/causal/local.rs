@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::orset::Pair;
-use concord_systems::causal::replay::strategy::Strategies;
-use concord_systems::causal::replay::text::{self, Action, Triple};
-use concord_systems::causal::replay::{Message, Operation, Request, Sets, TextRequest};
-use concord_systems::causal::{Clock, FramedRequest, Name, Node, framed};
+use concord_causal::orset::Pair;
+use concord_causal::replay::strategy::Strategies;
+use concord_causal::replay::text::{self, Action, Triple};
+use concord_causal::replay::{Message, Operation, Request, Sets, TextRequest};
+use concord_causal::{Clock, FramedRequest, Name, Node, framed};
 
 /// Delivers operations of node 0, one message each.
 fn sets(operations: impl IntoIterator<Item = Operation>) -> Arc<Sets> {

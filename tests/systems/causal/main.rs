@@ -30,6 +30,4 @@ mod oracle;
 mod rounds;
 
 /// Stands for the checker in `rounds`. Without it, an endless loop is an ordinary panic.
-mod checker {
-    pub(crate) const ENDLESS: &str = "";
-}
+const ENDLESS: &str = "";

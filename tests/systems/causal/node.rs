@@ -1,11 +1,11 @@
 //! Tests a node's response to each input (spec 6.2 to 6.4, 6.7).
 
-use concord_systems::causal::replay::{
+use concord_causal::replay::{
     AckError, CrashPoint, FlushError, Halt, Input, Output, Profile, Request, Settings, SubmitError,
     TextRequest, Write,
 };
-use concord_systems::causal::replica::Delivery;
-use concord_systems::causal::{Clock, FramedRequest, Node};
+use concord_causal::replica::Delivery;
+use concord_causal::{Clock, FramedRequest, Node};
 
 use crate::driver::{
     PROFILES, Replica, abc, append, bulk, create, delete, msg, opaque, settings, text_send,

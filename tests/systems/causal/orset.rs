@@ -5,13 +5,13 @@ use std::sync::Arc;
 use crate::oracle::{expected, observed};
 use crate::workload::{Cluster, Shape, history, reordered};
 use common::cases;
-use concord_systems::causal::orset::Pair;
-use concord_systems::causal::replay::strategy::{Absent, Identity, Strategies};
-use concord_systems::causal::replay::text::{self, Action, Triple};
-use concord_systems::causal::replay::{
+use concord_causal::orset::Pair;
+use concord_causal::replay::strategy::{Absent, Identity, Strategies};
+use concord_causal::replay::text::{self, Action, Triple};
+use concord_causal::replay::{
     Change, Deliverability, Dot, Message, Operation, Profile, Record, Set, Sets,
 };
-use concord_systems::causal::{Clock, Node, framed};
+use concord_causal::{Clock, Node, framed};
 use proptest::prelude::*;
 
 const CORRECT: Strategies = Strategies::CORRECT;

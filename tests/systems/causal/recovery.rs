@@ -1,6 +1,6 @@
 //! The writes that survive a crash, and those that recovery makes.
 
-use concord_systems::causal::replay::{CrashPoint, Disk, LogName, Output, State, Write};
+use concord_causal::replay::{CrashPoint, Disk, LogName, Output, State, Write};
 
 use crate::driver::{PROFILES, settings};
 

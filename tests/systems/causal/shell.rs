@@ -7,9 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use common::soak;
-use concord_systems::causal::shell::{
-    Abandoned, Answer, Owner, Refused, Shell, Unanswered, answer,
-};
+use concord_causal::shell::{Abandoned, Answer, Owner, Refused, Shell, Unanswered, answer};
 
 const CALLERS: u64 = 4;
 

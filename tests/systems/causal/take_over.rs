@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::causal::replay::{
+use concord_base::machine::Machine as _;
+use concord_causal::replay::{
     Change, Disk, Holdings, Input, Profile, Record, Rejoin, Request, State, Strategies,
     TakeOverError,
 };
-use concord_systems::causal::{Clock, FramedRequest, Node};
-use concord_systems::machine::Machine as _;
+use concord_causal::{Clock, FramedRequest, Node};
 use proptest::prelude::*;
 
 use crate::driver::settings;

@@ -2,9 +2,9 @@
 
 use std::io::Cursor;
 
-use concord_systems::causal::replay::replay;
-use concord_systems::causal::replay::together::{self, Rule};
-use concord_systems::replay::Outcome;
+use concord_causal::replay::replay;
+use concord_causal::replay::together::{self, Rule};
+use concord_trace::Outcome;
 use serde_json::{Value, json};
 
 /// The log of one member.

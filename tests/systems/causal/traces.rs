@@ -8,8 +8,8 @@ mod random;
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::causal::replay::replay;
-use concord_systems::replay::Replayed;
+use concord_causal::replay::replay;
+use concord_trace::Replayed;
 use serde_json::{Value, json};
 
 const SAMPLE: &str = include_str!("../../causal/traces/causal-sample.jsonl");

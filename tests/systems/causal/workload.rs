@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::orset::Pair;
-use concord_systems::causal::replay::strategy::Strategies;
-use concord_systems::causal::replay::text::{self, Action, Triple};
-use concord_systems::causal::replay::{
+use concord_causal::orset::Pair;
+use concord_causal::replay::strategy::Strategies;
+use concord_causal::replay::text::{self, Action, Triple};
+use concord_causal::replay::{
     Change, Deliverability, Message, Operation, Profile, Record, UserSets,
 };
-use concord_systems::causal::{Clock, Name, Node, framed};
+use concord_causal::{Clock, Name, Node, framed};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 

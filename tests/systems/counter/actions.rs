@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
-use concord_systems::counter::Direction::{Decr, Incr};
-use concord_systems::counter::process::{Flush, MemoryStore, Options, Process};
-use concord_systems::counter::shell::Live;
-use concord_systems::counter::transfer::{Action, Config, Entries, Memtable};
-use concord_systems::counter::{CounterDelta, DataKey, Generation, PnCounters};
+use concord_counter::Direction::{Decr, Incr};
+use concord_counter::process::{Flush, MemoryStore, Options, Process};
+use concord_counter::shell::Live;
+use concord_counter::transfer::{Action, Config, Entries, Memtable};
+use concord_counter::{CounterDelta, DataKey, Generation, PnCounters};
 
 type Node = Process<MemoryStore>;
 

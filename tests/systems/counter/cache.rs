@@ -3,12 +3,12 @@
 use std::fmt::Display;
 
 use common::seed;
-use concord_systems::counter::process::Budget;
-use concord_systems::counter::transfer::{
+use concord_counter::process::Budget;
+use concord_counter::transfer::{
     Cache, Cached, Capacity, Config, Entries, Memtable, Message, Published, Record, Replica,
     Version,
 };
-use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_counter::{DataKey, Direction, Generation};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 

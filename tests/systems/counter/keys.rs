@@ -1,10 +1,10 @@
 //! CTR-1 to CTR-4 and CTR-6: keys as paths, and values as bytes.
 
 use common::cases;
-use concord_systems::counter::keys::{self, Place};
-use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::key::{below, escape, floor, norm};
-use concord_systems::merkle::value::{decode, encode};
+use concord_counter::keys::{self, Place};
+use concord_counter::{DataKey, Direction, Generation};
+use concord_merkle::key::{below, escape, floor, norm};
+use concord_merkle::value::{decode, encode};
 use proptest::prelude::*;
 
 /// Generates paths rich in the special cases of CTR-1, and arbitrary strings.

@@ -5,8 +5,8 @@ use std::sync::Mutex;
 use std::thread;
 
 use common::soak;
-use concord_systems::counter::shell::{Counted, GroupCommit, Live};
-use concord_systems::counter::{DataKey, Direction, Generation, PnCounters};
+use concord_counter::shell::{Counted, GroupCommit, Live};
+use concord_counter::{DataKey, Direction, Generation, PnCounters};
 use proptest::prelude::*;
 
 /// An operation on both the live counts and the plain type.

@@ -6,8 +6,8 @@ use std::convert::Infallible;
 use std::ops::Range;
 
 use common::{seed, soak};
-use concord_systems::counter::transfer::Replay;
-use concord_systems::counter::wal::{self, Checkpoint, Recovered, Wal};
+use concord_counter::transfer::Replay;
+use concord_counter::wal::{self, Checkpoint, Recovered, Wal};
 use fuzzer::Fuzzer;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;

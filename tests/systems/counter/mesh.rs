@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use common::cases;
-use concord_systems::counter::transfer::{Message, Origin};
+use concord_counter::transfer::{Message, Origin};
 use proptest::prelude::*;
 
 use crate::protocol::Node;

@@ -2,8 +2,8 @@
 
 use std::io::Cursor;
 
-use concord_systems::counter::replay::replay;
-use concord_systems::replay::Outcome;
+use concord_counter::replay::replay;
+use concord_trace::Outcome;
 
 const A: &str = "00000000000000000000000000000001";
 const B: &str = "00000000000000000000000000000002";

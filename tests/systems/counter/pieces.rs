@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use concord_systems::counter::transfer::Message;
+use concord_counter::transfer::Message;
 
 use crate::protocol::Node;
 

@@ -5,12 +5,12 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use common::formats::{Format, assert_loads_as};
 use common::{assert_distinct, assert_refused, assert_round_trip, cases, check_law};
-use concord_systems::counter::transfer::{Entries, Replica, Version};
-use concord_systems::counter::{
+use concord_base::map::SortedMap;
+use concord_counter::transfer::{Entries, Replica, Version};
+use concord_counter::{
     CounterDelta, CounterEntry, CounterSummary, DataKey, Direction, Generation, PnCounters,
     SavedCounters,
 };
-use concord_systems::map::SortedMap;
 use fuzzer::Fuzzer;
 use prop::sample::Index;
 use proptest::prelude::*;

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use common::cases;
-use concord_systems::counter::transfer::{
+use concord_base::map::SortedMap;
+use concord_counter::transfer::{
     Config, Entries, KeyRange, Listing, Message, Origin, Rebuild, Replica, Summary, Table, Update,
     Version, Visitor,
 };
-use concord_systems::counter::{DataKey, Direction, Generation, keys};
-use concord_systems::map::SortedMap;
+use concord_counter::{DataKey, Direction, Generation, keys};
 use proptest::prelude::*;
 
 /// The size of an entry of [`Node::count`] in a message.

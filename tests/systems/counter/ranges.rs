@@ -1,7 +1,7 @@
 //! The cost of a pass with coarse ranges (CTR-39), and its turns with fresh counts (CTR-24).
 
 use common::cases;
-use concord_systems::counter::transfer::{Config, Message};
+use concord_counter::transfer::{Config, Message};
 use proptest::prelude::*;
 
 use crate::protocol::{ENTRY_BYTES, Node};

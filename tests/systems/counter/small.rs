@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::Direction;
-use concord_systems::counter::replay::{Small, SmallAddress, SmallKey};
-use concord_systems::merkle::{Block, Disk, Entry};
+use concord_counter::Direction;
+use concord_counter::replay::{Small, SmallAddress, SmallKey};
+use concord_merkle::{Block, Disk, Entry};
 
 fn block(key: SmallKey, value: u64, height: u64, parents: Vec<SmallAddress>) -> Block<Small> {
     Block {

@@ -3,13 +3,13 @@
 use std::convert::Infallible;
 
 use common::assert_distinct;
-use concord_systems::counter::Direction;
-use concord_systems::counter::replay::{
+use concord_counter::Direction;
+use concord_counter::replay::{
     CallId, ClosedReads, Failure, Input, Lock, Output, QueryEnd, Small, SmallAddress, State,
     Strategies,
 };
-use concord_systems::merkle::Disk;
-use concord_systems::merkle::driver::drive;
+use concord_merkle::Disk;
+use concord_merkle::driver::drive;
 
 const CORRECT: Strategies = Strategies::CORRECT;
 

@@ -4,8 +4,8 @@
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::counter::replay::{replay, replay_against};
-use concord_systems::replay::{Missing, Outcome, Reference, Replayed};
+use concord_counter::replay::{replay, replay_against};
+use concord_trace::{Missing, Outcome, Reference, Replayed};
 use proptest::prelude::*;
 
 // Shared with a bench, and included by path so that these tests do not build `concord-models`.

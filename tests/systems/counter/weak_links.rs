@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use concord_systems::counter::transfer::{Entries, Lag, Message, Origin, Version};
+use concord_counter::transfer::{Entries, Lag, Message, Origin, Version};
 
 use crate::protocol::{ENTRY_BYTES, Node};
 

@@ -5,12 +5,10 @@ use std::convert::Infallible;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
-use concord_systems::machine::Machine as _;
-use concord_systems::merkle::driver::{Backend, Interner, mixed};
-use concord_systems::merkle::strategy::{Strategies, Unreadable};
-use concord_systems::merkle::{
-    Block, Disk, Entry, Fetched, Ids, Input, Memory, Output, Store, Write, key,
-};
+use concord_base::machine::Machine as _;
+use concord_merkle::driver::{Backend, Interner, mixed};
+use concord_merkle::strategy::{Strategies, Unreadable};
+use concord_merkle::{Block, Disk, Entry, Fetched, Ids, Input, Memory, Output, Store, Write, key};
 use serde::Serialize;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
@@ -188,7 +186,7 @@ fn unreadable_parent_is_a_hole_unless_it_stays_reserved() {
 
 #[test]
 fn interner_numbers_blocks_by_content() {
-    use concord_systems::counter::keys::Text;
+    use concord_counter::keys::Text;
 
     let mut interner = Interner::<Text<u32>>::new();
     let numbers = [7, 8, 7].map(|height| {

@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use common::cases;
-use concord_systems::counter::Direction;
-use concord_systems::counter::replay::{Small, SmallAddress, SmallKey};
-use concord_systems::machine::Machine as _;
-use concord_systems::merkle::{Block, Disk, Fetched, Input, Output, Store};
+use concord_base::machine::Machine as _;
+use concord_counter::Direction;
+use concord_counter::replay::{Small, SmallAddress, SmallKey};
+use concord_merkle::{Block, Disk, Fetched, Input, Output, Store};
 use proptest::prelude::*;
 
 type Blocks = BTreeMap<SmallAddress, Arc<Block<Small>>>;

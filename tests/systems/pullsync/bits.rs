@@ -1,7 +1,7 @@
 //! Bit vectors (spec 5).
 
 use common::cases;
-use concord_systems::pullsync::bits::{BitVector, IndexOutOfRange, InvalidLength};
+use concord_pullsync::bits::{BitVector, IndexOutOfRange, InvalidLength};
 use proptest::prelude::*;
 
 fn vector(length: usize) -> BitVector {

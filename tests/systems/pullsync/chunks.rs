@@ -8,10 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use common::{cases, full, sized};
-use concord_systems::pullsync::chunk::{
-    self, Kind, SizeError, Soc, SocError, kind, proximity, soc_address,
-};
-use concord_systems::pullsync::{Address, Batches, Real, Space};
+use concord_pullsync::chunk::{self, Kind, SizeError, Soc, SocError, kind, proximity, soc_address};
+use concord_pullsync::{Address, Batches, Real, Space};
 use data_encoding::HEXLOWER;
 use proptest::prelude::*;
 

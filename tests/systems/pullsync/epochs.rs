@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use common::cases;
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::limits::EPOCHS;
-use concord_systems::pullsync::puller::{Puller, seal};
-use concord_systems::pullsync::wire::{Kind, Message};
-use concord_systems::pullsync::{Chunk, Disk, Mode, Neighbour, Small, SmallData, Storage as _};
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::limits::EPOCHS;
+use concord_pullsync::puller::{Puller, seal};
+use concord_pullsync::wire::{Kind, Message};
+use concord_pullsync::{Chunk, Disk, Mode, Neighbour, Small, SmallData, Storage as _};
 use proptest::prelude::*;
 
 use super::wire::peer;

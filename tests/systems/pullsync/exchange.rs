@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::pullsync::error::{ArgumentError, ExchangeError};
-use concord_systems::pullsync::exchange::{Broken, Complete, Delivered, Exchange, Offered};
-use concord_systems::pullsync::limits::MAX;
-use concord_systems::pullsync::space::Delivery;
-use concord_systems::pullsync::{
+use concord_pullsync::error::{ArgumentError, ExchangeError};
+use concord_pullsync::exchange::{Broken, Complete, Delivered, Exchange, Offered};
+use concord_pullsync::limits::MAX;
+use concord_pullsync::space::Delivery;
+use concord_pullsync::{
     Address, Batches, Chunk, Message, Mode, Real, Small, SmallData, Storage, StoreError,
     chunk as bmt,
 };

@@ -22,9 +22,10 @@ mod wire;
 
 #[path = "../../loom/pullsync/small_streams.rs"]
 mod small_streams;
-#[path = "../../loom/tasks.rs"]
+#[path = "../../loom/support/tasks.rs"]
 #[allow(dead_code, unreachable_pub, reason = "tests take what they need")]
 mod tasks;
 
 // Modules shared with other test crates import these paths from the crate root.
-use concord_systems::{pullsync, sync};
+use concord_base::sync;
+use concord_pullsync as pullsync;

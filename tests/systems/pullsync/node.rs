@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::machine::Machine as _;
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::error::{ExchangeError, Reason, SealError};
-use concord_systems::pullsync::message::{Exchanged, Failure, Protocol, Purpose};
-use concord_systems::pullsync::puller::{CursorsError, Range, Worker, WorkerState};
-use concord_systems::pullsync::store::{Failing, Placed, Scan};
-use concord_systems::pullsync::wire::Kind;
-use concord_systems::pullsync::{
+use concord_base::machine::Machine as _;
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::error::{ExchangeError, Reason, SealError};
+use concord_pullsync::message::{Exchanged, Failure, Protocol, Purpose};
+use concord_pullsync::puller::{CursorsError, Range, Worker, WorkerState};
+use concord_pullsync::store::{Failing, Placed, Scan};
+use concord_pullsync::wire::Kind;
+use concord_pullsync::{
     Chunk, Disk, Input, IntervalSet, Message, Mode, Neighbour, Output, Settings, Small, SmallData,
     State, Storage, StoreError, Write,
 };

@@ -2,9 +2,10 @@
 
 use std::num::NonZeroU64;
 
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::process::{Connection, Input, Opening, Options, Output};
-use concord_systems::pullsync::{self, Disk, Message, Process, Settings, Small, Storage as _};
+use concord_pullsync as pullsync;
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::process::{Connection, Input, Opening, Options, Output};
+use concord_pullsync::{Disk, Message, Process, Settings, Small, Storage as _};
 
 type Net = Small<2>;
 

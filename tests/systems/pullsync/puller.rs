@@ -1,11 +1,11 @@
 //! Peers, cursors, workers, seals (spec 9).
 
-use concord_systems::pullsync::error::SealError;
-use concord_systems::pullsync::puller::{
+use concord_pullsync::error::SealError;
+use concord_pullsync::puller::{
     Changed, CursorsError, Outcome, Puller, Range, Start, Worker, WorkerState, hist_next,
     live_next, seal,
 };
-use concord_systems::pullsync::{Disk, IntervalSet, Neighbour, Small, Storage as _};
+use concord_pullsync::{Disk, IntervalSet, Neighbour, Small, Storage as _};
 
 use Worker::{Hist, Live};
 

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::machine::Machine as _;
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::message::{Exchanged, Protocol, Purpose};
-use concord_systems::pullsync::puller::{Range, Worker};
-use concord_systems::pullsync::space::Delivery;
-use concord_systems::pullsync::store::Failing;
-use concord_systems::pullsync::{
+use concord_base::machine::Machine as _;
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::error::Reason;
+use concord_pullsync::message::{Exchanged, Protocol, Purpose};
+use concord_pullsync::puller::{Range, Worker};
+use concord_pullsync::space::Delivery;
+use concord_pullsync::store::Failing;
+use concord_pullsync::{
     Chunk, Disk, Input, Message, Mode, Neighbour, Output, Settings, SmallData, Space, State, Write,
 };
 use proptest::prelude::*;
@@ -382,7 +382,7 @@ impl Twins {
     }
 
     fn expected(&self, stream: Stream, some: &[u8], number: u64) -> Option<Message<Net>> {
-        use concord_systems::pullsync::wire::Kind;
+        use concord_pullsync::wire::Kind;
 
         let small = number as u8;
         Some(match self.one.node().expects(&stream)? {

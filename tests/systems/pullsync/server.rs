@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::error::{ArgumentError, HandlerError, PageError};
-use concord_systems::pullsync::limits::MAX;
-use concord_systems::pullsync::server::{
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::error::{ArgumentError, HandlerError, PageError};
+use concord_pullsync::limits::MAX;
+use concord_pullsync::server::{
     Canceled, Ending, HandlerState, Opened, Ranged, Server, process_want,
 };
-use concord_systems::pullsync::store::{Placed, Scan, Timer};
-use concord_systems::pullsync::{Chunk, IntervalSet};
-use concord_systems::pullsync::{Disk, Mode, Small, Space, Storage, StoreError};
+use concord_pullsync::store::{Placed, Scan, Timer};
+use concord_pullsync::{Chunk, Disk, IntervalSet, Mode, Small, Space, Storage, StoreError};
 use proptest::prelude::*;
 
 use crate::small::{chunk, holding, timer};

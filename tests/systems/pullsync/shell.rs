@@ -8,10 +8,10 @@ use std::task::{Context, Waker};
 use std::thread;
 
 use common::soak;
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::message::Protocol;
-use concord_systems::pullsync::shell::{self, Action, Event};
-use concord_systems::pullsync::{Message, Mode, Storage};
+use concord_pullsync::error::Reason;
+use concord_pullsync::message::Protocol;
+use concord_pullsync::shell::{self, Action, Event};
+use concord_pullsync::{Message, Mode, Storage};
 
 use crate::small_streams::{
     BIN, LIVE, SmallDriver, SmallReader, SmallShell, SmallSpace, SmallWriter, actions, cancel,

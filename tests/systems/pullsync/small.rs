@@ -1,8 +1,8 @@
 //! Nodes whose addresses are numbers: the upper half of an address is its bin.
 
-use concord_systems::pullsync::space::Delivery;
-use concord_systems::pullsync::store::Timer;
-use concord_systems::pullsync::{Chunk, Disk, Mode, Small, SmallData, Storage as _, StoreError};
+use concord_pullsync::space::Delivery;
+use concord_pullsync::store::Timer;
+use concord_pullsync::{Chunk, Disk, Mode, Small, SmallData, Storage as _, StoreError};
 use proptest::prelude::*;
 
 pub(crate) fn chunk(address: u8) -> Chunk<Small> {

@@ -5,12 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::pullsync::error::{ArgumentError, PageError};
-use concord_systems::pullsync::limits::{BINS, MAX};
-use concord_systems::pullsync::store::{
-    Failing, Page, Placed, Recording, Timer, collect, interval_key,
-};
-use concord_systems::pullsync::{
+use concord_pullsync::error::{ArgumentError, PageError};
+use concord_pullsync::limits::{BINS, MAX};
+use concord_pullsync::store::{Failing, Page, Placed, Recording, Timer, collect, interval_key};
+use concord_pullsync::{
     Address, Chunk, Disk, IntervalSet, Mode, Real, Small, SmallData, Storage, StoreError,
     chunk as bmt,
 };

@@ -12,8 +12,8 @@ mod values;
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::pullsync::replay::replay;
-use concord_systems::replay::Replayed;
+use concord_pullsync::replay::replay;
+use concord_trace::Replayed;
 use serde_json::{Value, json};
 
 const SAMPLE: &str = include_str!("../../pullsync/traces/pullsync-sample.jsonl");

@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
-use concord_systems::pullsync::{
-    self, Address, Batches, Chunk, Disk, Input, Mode, Node, Output, Real, Settings, Storage as _,
+use concord_pullsync as pullsync;
+use concord_pullsync::wire::{Kind, Message, Reader, frame};
+use concord_pullsync::{
+    Address, Batches, Chunk, Disk, Input, Mode, Node, Output, Real, Settings, Storage as _,
     StoreError, chunk,
 };
 use fuzzer::Fuzzer;

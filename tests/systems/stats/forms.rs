@@ -1,7 +1,7 @@
 //! Tests that malformed trace files are rejected with their line and field.
 
 use super::notation::{run, unusable};
-use concord_systems::replay::Outcome;
+use concord_trace::Outcome;
 
 #[test]
 fn malformed_step_is_reported_with_its_field() {

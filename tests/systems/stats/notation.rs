@@ -3,8 +3,8 @@
 use std::io::Cursor;
 
 use common::notation as steps;
-use concord_systems::replay::{Outcome, Reference, Replayed};
-use concord_systems::stats::replay::replay_against;
+use concord_stats::replay::replay_against;
+use concord_trace::{Outcome, Reference, Replayed};
 use serde_json::json;
 
 pub(crate) fn run(trace: &str) -> Replayed {

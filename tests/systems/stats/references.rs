@@ -3,7 +3,7 @@
 use std::io::Cursor;
 
 use common::notation::defects;
-use concord_systems::stats::replay::replay;
+use concord_stats::replay::replay;
 
 use crate::notation::{conforms, trace};
 

@@ -1,15 +1,15 @@
 //! Tests that each strategy has the effect that its defect describes, using small identifiers.
 
-use concord_systems::machine::Machine;
-use concord_systems::merkle;
-use concord_systems::stats::disk::{Change, Disk};
-use concord_systems::stats::replay::strategy::{
+use concord_base::machine::Machine;
+use concord_merkle as merkle;
+use concord_stats::disk::{Change, Disk};
+use concord_stats::replay::strategy::{
     Calls, History, LikeResult, OwnRetweet, PutFailure, QueryFailure, Repeats, ReplyParent,
     Strategies,
 };
-use concord_systems::stats::replay::{Input, Output, State};
-use concord_systems::stats::space::{Isolation, Layout, Small};
-use concord_systems::stats::{Failure, Op, Returns, Stat};
+use concord_stats::replay::{Input, Output, State};
+use concord_stats::space::{Isolation, Layout, Small};
+use concord_stats::{Failure, Op, Returns, Stat};
 
 use super::rig::{Action, Fate, Reply, Rig};
 

@@ -1,8 +1,8 @@
 //! The core over texts and over small integers: renaming commutes with `step`.
 
-use concord_systems::stats::replay::strategy::Strategies;
-use concord_systems::stats::space::{Format, Isolation, Layout, Small, SmallKey, Space, Text};
-use concord_systems::stats::{Failure, Returns, Stat, TweetStats};
+use concord_stats::replay::strategy::Strategies;
+use concord_stats::space::{Format, Isolation, Layout, Small, SmallKey, Space, Text};
+use concord_stats::{Failure, Returns, Stat, TweetStats};
 use proptest::prelude::*;
 
 use super::rig::{Action, Fate, Rig};

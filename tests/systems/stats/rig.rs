@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use concord_systems::merkle::driver::{Durable, Host, drive, exchange};
-use concord_systems::merkle::{self, Block, Image};
-use concord_systems::stats::disk::{Disk, Write};
-use concord_systems::stats::replay::strategy::Strategies;
-use concord_systems::stats::replay::{Input, Output, State};
-use concord_systems::stats::space::{Format, Layout, Small, Space};
-use concord_systems::stats::{Failure, Op, Query, Returns, Stat};
+use concord_merkle as merkle;
+use concord_merkle::driver::{Durable, Host, drive, exchange};
+use concord_merkle::{Block, Image};
+use concord_stats::disk::{Disk, Write};
+use concord_stats::replay::strategy::Strategies;
+use concord_stats::replay::{Input, Output, State};
+use concord_stats::space::{Format, Layout, Small, Space};
+use concord_stats::{Failure, Op, Query, Returns, Stat};
 
 pub(crate) type Reply<S> = Result<Returns<<S as Space>::Id>, Failure>;
 

@@ -1,7 +1,7 @@
 //! One trace for each sentence of the specification that could be misread.
 
 use super::notation::{conforms, conforms_in, run, trace};
-use concord_systems::replay::Outcome;
+use concord_trace::Outcome;
 
 #[test]
 fn the_sample_conforms() {

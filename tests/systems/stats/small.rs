@@ -1,9 +1,9 @@
 //! The small ids of the models behave as the text keys that they stand for.
 
-use concord_systems::stats::Stat;
-use concord_systems::stats::disk::Disk;
-use concord_systems::stats::replay::State;
-use concord_systems::stats::space::{Format, Isolation, Layout, Small, Space as _};
+use concord_stats::Stat;
+use concord_stats::disk::Disk;
+use concord_stats::replay::State;
+use concord_stats::space::{Format, Isolation, Layout, Small, Space as _};
 
 #[test]
 fn view_finds_its_own_keys_and_nested_ones_only_in_the_documented_layout() {

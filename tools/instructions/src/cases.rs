@@ -6,18 +6,19 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::broadcast::{Inbox, Receipt};
-use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::{EngineOptions, Level, Route, Settings};
-use concord_systems::causal::replica::{Replica, Store, Update};
-use concord_systems::causal::{self, FramedRequest, Group, Name, Node};
-use concord_systems::counter::shell::Live;
-use concord_systems::counter::transfer::{
+use concord_broadcast::{Inbox, Receipt};
+use concord_catalog::shell::SharedEngine;
+use concord_catalog::{EngineOptions, Level, Route, Settings};
+use concord_causal as causal;
+use concord_causal::replica::{Replica, Store, Update};
+use concord_causal::{FramedRequest, Group, Name, Node};
+use concord_counter::shell::Live;
+use concord_counter::transfer::{
     self, Cache, Capacity, Entries, Memtable, Message, Origin, Record, Summary, Version,
 };
-use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::pullsync::IntervalSet;
-use concord_systems::pullsync::chunk::{self, Kind};
+use concord_counter::{DataKey, Direction, Generation};
+use concord_pullsync::IntervalSet;
+use concord_pullsync::chunk::{self, Kind};
 
 /// A function whose instructions are counted.
 pub(crate) struct Case {

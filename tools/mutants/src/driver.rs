@@ -8,7 +8,7 @@ extern crate self as concord;
 mod library;
 
 pub use concord_prove as prove;
-use concord_systems::mutant;
+use concord_counter::mutant;
 
 fn main() {
     let mut proofs = library::proofs()

@@ -155,7 +155,7 @@ fn prepare(folders: &Folders) -> Result<(Folders, Vec<Mutant>)> {
             if folder.starts_with("examples") {
                 texts.insert(file.clone(), Vec::from_iter(iter::once(0..source.len())));
             } else if file == Path::new("proofs/lib.rs") {
-                source += "use concord_systems::mutant;\n";
+                source += "use concord_counter::mutant;\n";
             }
             changed.insert(file, source);
         }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-/// The folder of `concord-systems`, with one subfolder for the crate of each system.
+/// The folder with the crate of each system.
 pub(crate) const FOLDER: &str = "src/systems";
 /// The subfolder of the crate that all systems depend on.
 pub(crate) const BASE: &str = "base";
@@ -83,13 +83,11 @@ pub(crate) fn files(root: &Path, system: &System) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Returns the root files of `concord-systems` and of the crates that it re-exports, relative to `root`.
+/// Returns the root files of the systems' crates, relative to `root`.
 pub(crate) fn libraries(root: &Path) -> Vec<PathBuf> {
     let folders = SYSTEMS.iter().map(|system| system.name).chain([BASE]);
     let folders = folders.map(|name| Path::new(FOLDER).join(name));
-    let files = folders
-        .chain([FOLDER.into()])
-        .map(|folder| folder.join("lib.rs"));
+    let files = folders.map(|folder| folder.join("lib.rs"));
     files.filter(|file| root.join(file).is_file()).collect()
 }
 

@@ -2,8 +2,8 @@
 
 use std::fmt::{self, Display};
 
-use concord_systems::broadcast::call::{Choice, Reason};
-use concord_systems::broadcast::machine::CallId;
+use concord_broadcast::call::{Choice, Reason};
+use concord_broadcast::machine::CallId;
 use serde::{Deserialize, Serialize};
 
 /// The action kinds with their weights. Cancellation is permanent, so it must be rare.

@@ -7,15 +7,15 @@ mod view;
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::call::{Choice, Choices, NextStep, Reason, ReceiveStep};
-use concord_systems::broadcast::machine::{Call, CallId, Input, Output, State};
-use concord_systems::broadcast::{Receipt, Stop};
-use concord_systems::machine::Machine as _;
+use concord_base::machine::Machine as _;
+use concord_broadcast::call::{Choice, Choices, NextStep, Reason, ReceiveStep};
+use concord_broadcast::machine::{Call, CallId, Input, Output, State};
+use concord_broadcast::{Receipt, Stop};
+use concord_checker::registry::Variant;
+use concord_search::model::{Mark, MarkKind};
 use serde_json::{Value, json};
 
 use super::variants::{DROPPED_WITH_ROOM, drop_with_room};
-use crate::checker::{Mark, MarkKind};
-use crate::registry::Variant;
 use crate::view::{Broadcast, Events, Observable, Reader};
 use crate::world::walks::{self, Sample, Walked};
 use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World, require};

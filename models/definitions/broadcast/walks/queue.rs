@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 use std::mem;
 
-use concord_systems::broadcast::{Counts, Dequeued};
+use concord_broadcast::{Counts, Dequeued};
 
 use super::properties::{ACCOUNTING, MATCHES_QUEUE};
 use crate::shared::Shared;

@@ -2,18 +2,18 @@
 
 use std::fmt::Debug;
 
-use concord_systems::catalog::durable::Snapshot;
-use concord_systems::catalog::machine::StateLayout as _;
-use concord_systems::catalog::store::{KeyRange, Memory, Pair};
-use concord_systems::catalog::{Settings, Store as _, Task, codec, keys};
+use concord_catalog::durable::Snapshot;
+use concord_catalog::machine::StateLayout as _;
+use concord_catalog::store::{KeyRange, Memory, Pair};
+use concord_catalog::{Settings, Store as _, Task, codec, keys};
+use concord_checker::cluster::letter;
+use concord_search::readable::{self, counted};
 use serde_json::Value;
 
 use super::driver_bug::PendingWrite;
 use super::oracle::{Raw, get};
 use super::{BOOTSTRAP, CLIENTS, Cluster, Nodes, SYNC};
 use crate::catalog::display::{self, route, table};
-use crate::cluster::letter;
-use crate::readable::{self, counted};
 
 /// The maximum number of deltas that a counterexample lists. Longer logs are shown as a count.
 const MAX_DELTAS: usize = 8;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use concord_systems::catalog::durable::{Adopting, Saved, Split};
-use concord_systems::catalog::machine::{Input, Output, StateLayout as _};
-use concord_systems::catalog::store::{CommitAt, Memory, Mutation, rules};
-use concord_systems::catalog::task::Returned;
-use concord_systems::catalog::{Store as _, Task, keys};
+use concord_catalog::durable::{Adopting, Saved, Split};
+use concord_catalog::machine::{Input, Output, StateLayout as _};
+use concord_catalog::store::{CommitAt, Memory, Mutation, rules};
+use concord_catalog::task::Returned;
+use concord_catalog::{Store as _, Task, keys};
 use serde::Serialize;
 
 use super::{CLIENTS, Cluster, feed};

@@ -1,10 +1,10 @@
 //! The models of nodes on one store: their nodes, workloads and properties.
 
-use concord_systems::catalog::{Admission, Level, Settings};
+use concord_catalog::{Admission, Level, Settings};
+use concord_checker::Check;
+use concord_checker::registry::{Budget, Precompiled};
+use concord_search::model::Checkable;
 
-use crate::check::Check;
-use crate::checker::Checkable;
-use crate::registry::{Budget, Precompiled};
 use crate::view::{Catalog, Observable};
 
 use super::properties::properties;

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use concord_systems::catalog::delta::Change;
-use concord_systems::catalog::machine::StateLayout as _;
-use concord_systems::catalog::{Engine, Level, Route, Store as _, codec, keys};
+use concord_catalog::delta::Change;
+use concord_catalog::machine::StateLayout as _;
+use concord_catalog::{Engine, Level, Route, Store as _, codec, keys};
+use concord_checker::cluster::letter;
+use concord_checker::processes::{Part, Parts};
 use serde::Serialize;
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 
 use crate::catalog::display;
 use crate::catalog::oracle::{is_disjoint, owner_in};
-use crate::cluster::letter;
-use crate::processes::{Part, Parts};
 use crate::violation::{braced, describe};
 
 use super::oracle::{Op, Raw, Ret, Sequential, get};

@@ -15,18 +15,18 @@ mod workload;
 
 use std::sync::Arc;
 
-use concord_systems::catalog::durable::Snapshot;
-use concord_systems::catalog::machine::{Input, Node, Output, StateLayout as _, StoreCall};
-use concord_systems::catalog::task::Returned;
-use concord_systems::catalog::{Call, Error, RouteState, Settings, Store as _, Task};
+use concord_catalog::durable::Snapshot;
+use concord_catalog::machine::{Input, Node, Output, StateLayout as _, StoreCall};
+use concord_catalog::task::Returned;
+use concord_catalog::{Call, Error, RouteState, Settings, Store as _, Task};
+use concord_checker::cluster::letter;
+use concord_checker::processes::{Part, Parts, Processes};
+use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Mark, safety};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
 use crate::catalog::display::{table as table_text, view};
-use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
-use crate::cluster::letter;
 use crate::predicates::{possible_kinds, requested};
-use crate::processes::{Part, Parts, Processes};
 use crate::rounds::Rounds;
 
 use driver_bug::{DriverBug, PendingWrite};
@@ -582,7 +582,7 @@ impl Model for Nodes {
     }
 
     fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&self.claims())
+        safety(&self.claims())
     }
 }
 
@@ -723,6 +723,6 @@ impl Checkable for Nodes {
     }
 
     fn claims(&self) -> Vec<Claim<Self>> {
-        checker::claims(properties::properties(self))
+        model::claims(properties::properties(self))
     }
 }

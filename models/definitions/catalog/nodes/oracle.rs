@@ -1,8 +1,8 @@
 //! The catalog's newest records, and a sequential specification of the catalog.
 
 use bytes::Bytes;
-use concord_systems::catalog::store::Memory;
-use concord_systems::catalog::{Route, Settings, Store as _, codec, durable, keys};
+use concord_catalog::store::Memory;
+use concord_catalog::{Route, Settings, Store as _, codec, durable, keys};
 use serde::Serialize;
 use stateright::semantics::SequentialSpec;
 

@@ -1,13 +1,13 @@
 //! Properties of nodes on one store.
 
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::machine::StateLayout as _;
-use concord_systems::catalog::{Admission, Engine, Error, Level, Route, Task, durable};
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::machine::StateLayout as _;
+use concord_catalog::{Admission, Engine, Error, Level, Route, Task, durable};
+use concord_checker::cluster::letter;
+use concord_search::model::{Assumption, Fairness, Stated};
 
 use crate::catalog::display;
 use crate::catalog::oracle::{contains, is_engine_disjoint};
-use crate::checker::{Assumption, Fairness, Stated};
-use crate::cluster::letter;
 use crate::predicates::fairness_if;
 use crate::violation::{always, holds, leads_to, of_steps};
 
@@ -15,7 +15,7 @@ use super::history::{LINEARIZABLE, Met, PROBES, Wrong, mirrors};
 use super::workload::{Edit, Write};
 use super::{Action, Cluster, Nodes};
 
-type Claim = crate::checker::Claim<Nodes>;
+type Claim = concord_search::model::Claim<Nodes>;
 
 const NO_ROLLBACK: Assumption<Nodes> =
     Assumption::<Nodes>::always_step("the store is not rolled back", |_, _, action, _| {

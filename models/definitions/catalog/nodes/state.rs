@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use concord_systems::catalog::Settings;
-use concord_systems::catalog::machine::{Node, StateLayout};
-use concord_systems::catalog::store::Memory;
+use concord_catalog::Settings;
+use concord_catalog::machine::{Node, StateLayout};
+use concord_catalog::store::Memory;
+use concord_checker::processes::{Part, Parts};
 use serde::Serialize;
 
-use crate::processes::{Part, Parts};
-
-/// The store and its nodes, split into [`Part`]s. It runs the code of [`concord_systems::catalog::machine::State`], and has the
+/// The store and its nodes, split into [`Part`]s. It runs the code of [`concord_catalog::machine::State`], and has the
 /// same `Debug` and JSON forms.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct State {

@@ -1,9 +1,8 @@
 //! Formats the actions and bounds of the nodes models.
 
-use concord_systems::catalog::{Admission, Level};
-
-use crate::checker::{Bounds, Mark, MarkKind};
-use crate::cluster::letter;
+use concord_catalog::{Admission, Level};
+use concord_checker::cluster::letter;
+use concord_search::model::{Bounds, Mark, MarkKind};
 
 use super::workload::{Client, Edit};
 use super::{Action, CLIENTS, Nodes, Stage};
@@ -94,7 +93,7 @@ impl Nodes {
             Admission::Strict => "strict",
             Admission::Permissive => "permissive",
         };
-        let mut bounds = crate::checker::bounds([
+        let mut bounds = concord_search::model::bounds([
             ("level", level),
             ("nodes", self.defaults.len()),
             ("clients", self.clients.len()),

@@ -1,9 +1,8 @@
 //! Variants of the nodes. Each changes how a batch is committed, the admission or the fairness.
 
-use concord_systems::catalog::Admission;
-
-use crate::registry::Status::{Fixed, Present};
-use crate::registry::VariantOf;
+use concord_catalog::Admission;
+use concord_checker::registry::Status::{Fixed, Present};
+use concord_checker::registry::VariantOf;
 
 use super::Nodes;
 use super::driver_bug::{DriverBug, Phase};

@@ -1,9 +1,9 @@
 //! The workloads of the nodes models: clients' edits, and writes from outside the catalog.
 
 use bytes::Bytes;
-use concord_systems::catalog::durable::Snapshot;
-use concord_systems::catalog::machine::StoreCall;
-use concord_systems::catalog::{Call, Route, RouteState, codec, keys};
+use concord_catalog::durable::Snapshot;
+use concord_catalog::machine::StoreCall;
+use concord_catalog::{Call, Route, RouteState, codec, keys};
 
 /// A client of one node. It makes its edits in order, and reads a snapshot before each.
 #[derive(Clone, Debug)]

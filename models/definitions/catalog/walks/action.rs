@@ -2,9 +2,8 @@
 
 use std::fmt::{self, Display};
 
+use concord_checker::cluster::letter;
 use serde::{Deserialize, Serialize};
-
-use crate::cluster::letter;
 
 /// The action kinds with their weights. Damage disables the catalog, so its repair follows soon.
 pub(super) const KINDS: &[(&str, u32)] = &[

@@ -4,11 +4,13 @@
 //! arguments, the invariants and the witnesses all come from the core.
 
 use bytes::Bytes;
-use concord_systems::catalog::durable::Snapshot;
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::machine::{Input, Output, State};
-use concord_systems::catalog::{Admission, Call, Engine, Level, Route, Settings, Task};
-use concord_systems::machine::Machine as _;
+use concord_base::machine::Machine as _;
+use concord_catalog::durable::Snapshot;
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::machine::{Input, Output, State};
+use concord_catalog::{Admission, Call, Engine, Level, Route, Settings, Task};
+use concord_checker::cluster::letter;
+use concord_search::readable;
 use serde_json::Value;
 
 use super::action::{Action, Edit, Event, Fault};
@@ -22,8 +24,6 @@ use super::reference::store::{PlainStore, Record};
 use super::reference::task::Stage;
 use super::summary::KnownTable;
 use crate::catalog::display;
-use crate::cluster::letter;
-use crate::readable;
 use crate::world::{Witnessed, require};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]

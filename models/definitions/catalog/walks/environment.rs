@@ -1,10 +1,10 @@
 //! Changes to the store from outside the catalog: clients' writes, compaction, backups and damage.
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::Delta;
-use concord_systems::catalog::machine::{Input, Output, StoreCall};
-use concord_systems::catalog::store::{Mutation, Op};
-use concord_systems::catalog::{Route, Store as _, durable};
+use concord_catalog::delta::Delta;
+use concord_catalog::machine::{Input, Output, StoreCall};
+use concord_catalog::store::{Mutation, Op};
+use concord_catalog::{Route, Store as _, durable};
 
 use super::action::Edit;
 use super::cluster::Cluster;

@@ -3,9 +3,9 @@
 use std::cell::{Cell, Ref, RefCell};
 
 use bytes::Bytes;
-use concord_systems::catalog::store::summary::{TableId, TableInfo};
-use concord_systems::catalog::store::{CommitAt, KeyRange, Memory, Mutation, Pair};
-use concord_systems::catalog::{Error, Level, Store};
+use concord_catalog::store::summary::{TableId, TableInfo};
+use concord_catalog::store::{CommitAt, KeyRange, Memory, Mutation, Pair};
+use concord_catalog::{Error, Level, Store};
 
 use super::action::Fault;
 

@@ -4,8 +4,8 @@
 //! the shrinker's removal of other steps.
 
 use bytes::Bytes;
-use concord_systems::catalog::durable::Snapshot;
-use concord_systems::catalog::{Call, Route};
+use concord_catalog::durable::Snapshot;
+use concord_catalog::{Call, Route};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 

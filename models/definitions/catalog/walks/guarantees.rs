@@ -1,8 +1,9 @@
 //! Checks the guarantees of spec 12 and 14.4 on the core alone, without the reference.
 
 use bytes::Bytes;
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::{Engine, Error, Level, RouteState, durable};
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::{Engine, Error, Level, RouteState, durable};
+use concord_checker::cluster::letter;
 
 use super::cluster::Cluster;
 use super::properties::{
@@ -12,7 +13,6 @@ use super::properties::{
 use super::reference::engine::PlainEngine;
 use crate::catalog::display;
 use crate::catalog::oracle::{contains, owner_in};
-use crate::cluster::letter;
 use crate::world::require;
 
 impl Cluster {

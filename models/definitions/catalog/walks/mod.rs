@@ -19,13 +19,13 @@ mod view;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
-use concord_systems::catalog::{Admission, Level, Settings};
+use concord_catalog::{Admission, Level, Settings};
+use concord_checker::cluster::letter;
+use concord_checker::registry::Variant;
+use concord_search::model::{Mark, MarkKind};
 use serde_json::Value;
 
-use crate::checker::{Mark, MarkKind};
-use crate::cluster::letter;
 use crate::comparisons::Recorded;
-use crate::registry::Variant;
 use crate::view::{Catalog, Events, Observable, Reader};
 use crate::world::walks::{self, PathHash, Sample, Walked};
 use crate::world::{Condition, Requirement, Setup, Size, Witnessed, World};

@@ -1,8 +1,8 @@
 //! Prepares saves, splits and syncs without running them, so that each meets even a short-lived state of the store.
 
-use concord_systems::catalog::delta::Delta;
-use concord_systems::catalog::machine::StateLayout as _;
-use concord_systems::catalog::{Call, SavePlan, SplitPlan, durable};
+use concord_catalog::delta::Delta;
+use concord_catalog::machine::StateLayout as _;
+use concord_catalog::{Call, SavePlan, SplitPlan, durable};
 
 use super::action::Fault;
 use super::cluster::Cluster;

@@ -3,8 +3,9 @@
 //! The invariants compare the engine with the durable table of each version, so each version must name one table.
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::Delta;
-use concord_systems::catalog::{Engine, EngineOptions, Level, Route};
+use concord_catalog::delta::Delta;
+use concord_catalog::{Engine, EngineOptions, Level, Route};
+use concord_checker::cluster::letter;
 
 use super::cluster::Cluster;
 use super::properties::{
@@ -14,7 +15,6 @@ use super::properties::{
 use super::queries::{coded, compare_engines};
 use crate::catalog::display;
 use crate::catalog::oracle::{owner, owner_in};
-use crate::cluster::letter;
 use crate::world::require;
 
 impl Cluster {

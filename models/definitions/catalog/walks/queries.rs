@@ -1,12 +1,13 @@
 //! Compares the contents of the store and the engines, and their answers to queries, with the reference.
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::{Change, ChangeKind, Delta};
-use concord_systems::catalog::durable::Snapshot;
-use concord_systems::catalog::index::{Index, RangeIndex};
-use concord_systems::catalog::machine::StateLayout as _;
-use concord_systems::catalog::store::{KeyRange, Pair};
-use concord_systems::catalog::{Engine, Error, Route, RouteTable, Store as _, durable};
+use concord_catalog::delta::{Change, ChangeKind, Delta};
+use concord_catalog::durable::{self, Snapshot};
+use concord_catalog::index::{Index, RangeIndex};
+use concord_catalog::machine::StateLayout as _;
+use concord_catalog::store::{KeyRange, Pair};
+use concord_catalog::{Engine, Error, Route, RouteTable, Store as _};
+use concord_checker::cluster::letter;
 
 use super::cluster::Cluster;
 use super::environment::USER_KEYS;
@@ -20,7 +21,6 @@ use super::reference::catalog::{difference, find};
 use super::reference::engine::{HISTORY, PlainEngine};
 use crate::catalog::display;
 use crate::catalog::oracle::{contains, is_disjoint, is_engine_disjoint, owner, owner_in};
-use crate::cluster::letter;
 use crate::world::require;
 
 pub(super) fn coded<T>(result: Result<T, Error>) -> Outcome<T> {

@@ -1,7 +1,7 @@
 //! Checks the store's summary of its routes after each write, whether or not an engine is about to rely on it.
 
-use concord_systems::catalog::store::summary::TableId;
-use concord_systems::catalog::{Route, Store as _};
+use concord_catalog::store::summary::TableId;
+use concord_catalog::{Route, Store as _};
 
 use super::cluster::Cluster;
 use super::properties::{Checked, STORE_MATCHES, compare};

@@ -3,11 +3,12 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use concord_systems::catalog::durable::{Step, delta_floor};
-use concord_systems::catalog::machine::{Input, Node, Output, StateLayout as _};
-use concord_systems::catalog::store::Mutation;
-use concord_systems::catalog::task::Returned;
-use concord_systems::catalog::{Call, Engine, Error, SavePlan, Store as _, Task};
+use concord_catalog::durable::{Step, delta_floor};
+use concord_catalog::machine::{Input, Node, Output, StateLayout as _};
+use concord_catalog::store::Mutation;
+use concord_catalog::task::Returned;
+use concord_catalog::{Call, Engine, Error, SavePlan, Store as _, Task};
+use concord_checker::cluster::letter;
 
 use super::action::{Edit, Fault};
 use super::cluster::{Cluster, Hazards};
@@ -18,7 +19,6 @@ use super::reference::Outcome;
 use super::reference::engine::HISTORY;
 use super::reference::store::{Record, mutations};
 use super::reference::task::Stage;
-use crate::cluster::letter;
 use crate::world::{Violation, require};
 
 /// The result of a task, if it has ended.

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::replay::Request;
-use concord_systems::causal::{FramedRequest, framed};
+use concord_causal::replay::Request;
+use concord_causal::{FramedRequest, framed};
 
 use super::protocol::{Call, Wire};
 

@@ -1,15 +1,15 @@
 //! Formats the states, messages and calls of the model for counterexamples.
 
 use bytes::Bytes;
-use concord_systems::causal::replay::{Disk, Log, Message, Operation, Record, Request, Settings};
-use concord_systems::causal::{Clock, FramedRequest, Node, framed};
+use concord_causal::replay::{Disk, Log, Message, Operation, Record, Request, Settings};
+use concord_causal::{Clock, FramedRequest, Node, framed};
+use concord_search::readable;
 use serde_json::Value;
 
 use super::calls::USER;
 use super::protocol::{Call, Packet};
 use crate::causal::oracle::{self, Elements};
 use crate::causal::text::name;
-use crate::readable;
 use crate::violation::{braced, joined};
 
 /// A message's sender and sequence number.
@@ -125,7 +125,7 @@ pub(super) fn disk(settings: &Settings, disk: &Disk) -> Value {
 /// Describes two nodes whose sets differ, or whose clocks should be equal.
 pub(super) fn divergence([one, other]: [(usize, &Record); 2]) -> String {
     let [first, second] = [one, other].map(|(node, record)| {
-        let node = crate::cluster::letter(node as u8);
+        let node = concord_checker::cluster::letter(node as u8);
         format!(
             "{node} has {} at clock {}",
             sets(record),

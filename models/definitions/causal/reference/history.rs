@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::replay::strategy::Identity;
-use concord_systems::causal::replay::{Change, Disk, Log, Message, Settings, State, Write};
-use concord_systems::causal::{Clock, Node};
-use concord_systems::map::{FlatMap, SortedMap, SortedSet};
+use concord_base::map::{FlatMap, SortedMap, SortedSet};
+use concord_causal::replay::strategy::Identity;
+use concord_causal::replay::{Change, Disk, Log, Message, Settings, State, Write};
+use concord_causal::{Clock, Node};
+use concord_checker::cluster::{Cause, Effect, Event, Host, Seen, letter};
 use serde::Serialize;
 
-use crate::cluster::{Cause, Effect, Event, Host, Seen, letter};
 use crate::predicates::writes;
 use crate::violation::{braced, flag, violates};
 

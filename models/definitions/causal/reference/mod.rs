@@ -9,11 +9,12 @@ mod variants;
 
 use std::sync::Arc;
 
+use concord_checker::Check;
+use concord_checker::cluster::{ClientProgram, ClusterBounds, Faults, Timers};
+use concord_checker::registry::{Budget, Precompiled};
+use concord_search::model::{Assumption, Checkable, claims};
+
 use super::settings;
-use crate::check::{Assumption, Check};
-use crate::checker::{Checkable, claims};
-use crate::cluster::{ClientProgram, ClusterBounds, Faults, Timers};
-use crate::registry::{Budget, Precompiled};
 use calls::{create, send_empty};
 use properties::{Cluster, properties};
 use protocol::Causal;

@@ -1,10 +1,10 @@
 //! Properties of causal on a cluster (spec 8).
 
-use concord_systems::causal::replay::{Disk, Halt, Record, State};
+use concord_causal::replay::{Disk, Halt, Record, State};
+use concord_checker::cluster::{self, letter};
+use concord_search::model::{Fairness, Stated};
 
 use crate::assumptions::{no_cut_link, no_disk_loss};
-use crate::checker::{Fairness, Stated};
-use crate::cluster::{self, letter};
 use crate::predicates::{fairness_if, machines};
 use crate::violation::{always, always_eventually, braced, holds, unbroken};
 
@@ -14,7 +14,7 @@ use super::protocol::Causal;
 
 /// The cluster model of the causal protocol.
 pub(super) type Cluster = cluster::Cluster<Causal>;
-type Claim = crate::checker::Claim<Cluster>;
+type Claim = concord_search::model::Claim<Cluster>;
 pub(super) type GlobalState = cluster::State<Causal>;
 
 /// The fairness of the liveness properties: stopped nodes restart and apply their logs, partitions heal, and a message
@@ -220,7 +220,7 @@ fn convergence(cluster: &Cluster, state: &GlobalState) -> bool {
 /// Returns whether the cluster is quiescent: all nodes run and are idle, all clients are done, and nothing is in
 /// flight.
 fn at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
-    use crate::cluster::Protocol as _;
+    use concord_checker::cluster::Protocol as _;
     cluster.all_running(state)
         && cluster.nothing_in_flight(state)
         && cluster.clients_done(state)

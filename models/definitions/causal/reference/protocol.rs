@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::replay::{
+use concord_base::machine::Machine as _;
+use concord_causal::replay::{
     self, Change, Disk, Input, LogName, Output, Request, Settings, State,
 };
-use concord_systems::causal::{Node, framed};
-use concord_systems::machine::Machine as _;
+use concord_causal::{Node, framed};
+use concord_checker::cluster::{Cause, Effect, Event, Host, Protocol, Seen, changing};
+use concord_search::readable;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
-use crate::cluster::{Cause, Effect, Event, Host, Protocol, Seen, changing};
-use crate::readable;
 use crate::rounds::Rounds;
 
 use super::history::{self, History};

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::replay::Profile;
-use concord_systems::causal::replay::strategy::{
+use concord_causal::replay::Profile;
+use concord_causal::replay::strategy::{
     Absent, ClockSave, DeliveredEntries, DeliveryOrder, Duplicates, Identity, Malformed,
     Membership, Overflow, Sending, Strategies, SubmitOrder, TornTail, WaitingEntry,
 };
-
-use crate::cluster::{ClientProgram, Faults, Timers};
-use crate::registry::{Status, VariantOf};
+use concord_checker::cluster::{ClientProgram, Faults, Timers};
+use concord_checker::registry::{Status, VariantOf};
 
 use super::calls::{append, create, expunge, foreign, garbage, store};
 use super::properties::Cluster;

@@ -2,12 +2,12 @@
 
 use std::fmt::{self, Display};
 
+use concord_checker::cluster::letter;
+use concord_search::model::{Mark, MarkKind};
 use serde::{Deserialize, Serialize};
 
 use super::calls::{Element, Operation};
 use super::journal::{Damage, Tear};
-use crate::checker::{Mark, MarkKind};
-use crate::cluster::letter;
 
 /// The action kinds of the walks, with their weights. The faults of a disk are enabled only while its host is down.
 pub(super) const KINDS: &[(&str, u32)] = &[

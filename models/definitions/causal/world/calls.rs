@@ -3,9 +3,9 @@
 use std::fmt::{self, Display};
 
 use bytes::Bytes;
-use concord_systems::causal::framed::{Append, Create, Delete, Expunge, Msg, Store};
-use concord_systems::causal::orset::Contents;
-use concord_systems::causal::{FramedRequest, Name, SubmitError};
+use concord_causal::framed::{Append, Create, Delete, Expunge, Msg, Store};
+use concord_causal::orset::Contents;
+use concord_causal::{FramedRequest, Name, SubmitError};
 use serde::{Deserialize, Serialize};
 
 /// The users with their mailboxes, sorted. One name is a prefix of another, and one belongs to both users.

@@ -5,9 +5,9 @@ use std::mem;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::process::Directory;
-use concord_systems::causal::process::layout::{self, CHECKPOINT, JOURNAL_NEW};
-use concord_systems::causal::{Clock, Name};
+use concord_causal::process::Directory;
+use concord_causal::process::layout::{self, CHECKPOINT, JOURNAL_NEW};
+use concord_causal::{Clock, Name};
 
 use super::expected::{Change, Expected};
 use super::journal::Journal;

@@ -1,8 +1,8 @@
 //! The replica of spec 6.9 on plain sets of messages, and its comparison with a real store.
 
-use concord_systems::causal::orset::Pair;
-use concord_systems::causal::replica::{Delivery, Store};
-use concord_systems::causal::{Name, Node, Settings};
+use concord_causal::orset::Pair;
+use concord_causal::replica::{Delivery, Store};
+use concord_causal::{Name, Node, Settings};
 
 use super::calls::{MAILBOXES, TAGS};
 use super::ledger::{Ledger, MAX_MEMBERS, Messages, ids_text, is_subset, last};

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::{iter, mem};
 
-use concord_systems::causal::process::Parameters;
-use concord_systems::causal::process::layout::CHECKPOINT;
-use concord_systems::causal::replica::{Store, journal};
-use concord_systems::causal::{Clock, Node, Settings};
+use concord_causal::process::Parameters;
+use concord_causal::process::layout::CHECKPOINT;
+use concord_causal::replica::{Store, journal};
+use concord_causal::{Clock, Node, Settings};
+use concord_search::readable::parts;
 use serde_json::Value;
 
 use super::disk::Disk;
@@ -15,7 +16,6 @@ use super::ledger::{Ledger, ids_text};
 use super::process::{Driver, Outcome, Process};
 use super::properties::{BOUNDED_FILES, DETECTS_DAMAGE};
 use super::recovery::{CLUSTER, check_power_loss, check_recovered, former_clock, recover};
-use crate::readable::parts;
 use crate::shared::Shared;
 use crate::view::Causal;
 use crate::violation::braced;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use concord_systems::causal::replica::journal::{Contents, END, Format, seal};
+use concord_causal::replica::journal::{Contents, END, Format, seal};
 use serde::{Deserialize, Serialize};
 
 use super::expected::Change;

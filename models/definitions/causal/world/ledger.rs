@@ -4,9 +4,9 @@ use std::iter;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::Node;
-use concord_systems::causal::orset::Contents;
-use concord_systems::causal::replica::MessageId;
+use concord_causal::Node;
+use concord_causal::orset::Contents;
+use concord_causal::replica::MessageId;
 
 use super::calls::{Call, Element, MAILBOXES, TAGS};
 use super::properties::CODEC_ROUND_TRIP;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use concord_base::proto::{put_bytes, put_varint};
-use concord_systems::causal::framed::Msg;
-use concord_systems::causal::replica::transfer::{self, MAX_WINDOW};
-use concord_systems::causal::replica::{Replica, Store, Update};
-use concord_systems::causal::{FramedRequest, Settings, SubmitError};
+use concord_causal::framed::Msg;
+use concord_causal::replica::transfer::{self, MAX_WINDOW};
+use concord_causal::replica::{Replica, Store, Update};
+use concord_causal::{FramedRequest, Settings, SubmitError};
 
 use super::network::Packet;
 use super::process::{Driver, rejected};

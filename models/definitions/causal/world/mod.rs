@@ -23,12 +23,12 @@ mod transition;
 mod view;
 mod walks;
 
-use concord_systems::causal::Node;
-use concord_systems::causal::process::Parameters;
+use concord_causal::Node;
+use concord_causal::process::Parameters;
+use concord_checker::registry::Variant;
+use concord_search::model::Mark;
 use serde_json::Value;
 
-use crate::checker::Mark;
-use crate::registry::Variant;
 use crate::shared::Shared;
 use crate::view::{Causal, Events, Reader};
 use crate::world::{Condition, Requirement, Setup, Violation, Witnessed, World};
@@ -152,7 +152,7 @@ impl World for Cluster {
                 fields.push((name, "cut".into()));
             }
         }
-        crate::readable::parts(fields)
+        concord_search::readable::parts(fields)
     }
 
     fn mark(action: &Action) -> Option<Mark> {

@@ -3,8 +3,8 @@
 use std::hash::{Hash, Hasher};
 
 use bytes::Bytes;
-use concord_systems::causal::replica::transfer::{self, Connection, MAX_WINDOW, Pace};
-use concord_systems::causal::{Node, framed};
+use concord_causal::replica::transfer::{self, Connection, MAX_WINDOW, Pace};
+use concord_causal::{Node, framed};
 
 use super::expected::Change;
 use super::ledger::Ledger;

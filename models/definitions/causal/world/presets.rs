@@ -2,6 +2,8 @@
 //!
 //! Each further fault multiplies the states, so most presets begin with a script that reaches a rare situation.
 
+use concord_checker::registry::Precompiled;
+
 use super::action::Action::{self, Host, Link};
 use super::action::HostStep::{self, Backup, Checkpoint, Crash, Fork, LoseDisk, Start};
 use super::action::LinkStep::{DeliverRequest, Exchange, Lose, Request};
@@ -13,7 +15,6 @@ use super::properties::{
     NO_LOSS, NO_POISON, SENDS_MISSING, STAMP_UNIQUE, TRACKS_PEERS,
 };
 use super::{Cluster, FIFO_DELIVERY, REUSED_INCARNATION};
-use crate::registry::Precompiled;
 use crate::view::{Causal, Observable};
 use crate::world::preset;
 

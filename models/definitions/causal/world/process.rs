@@ -2,12 +2,12 @@
 
 use std::{iter, mem};
 
-use concord_systems::causal::framed::{self, Msg};
-use concord_systems::causal::process::layout::CHECKPOINT;
-use concord_systems::causal::process::{self, Append, Error, Position, Stepped, checkpoint};
-use concord_systems::causal::replica::transfer::{self, Connection};
-use concord_systems::causal::replica::{Commit, MessageId, Replica, Store, Update, UpdateError};
-use concord_systems::causal::{Clock, Node};
+use concord_causal::framed::{self, Msg};
+use concord_causal::process::layout::CHECKPOINT;
+use concord_causal::process::{self, Append, Error, Position, Stepped, checkpoint};
+use concord_causal::replica::transfer::{self, Connection};
+use concord_causal::replica::{Commit, MessageId, Replica, Store, Update, UpdateError};
+use concord_causal::{Clock, Node};
 
 use super::calls::{Call, Element, Operation};
 use super::disk::{Disk, Fault, POWER_LOSSES};

@@ -4,7 +4,7 @@ use std::iter;
 
 use bytes::Bytes;
 use concord_base::proto;
-use concord_systems::causal::Group;
+use concord_causal::Group;
 
 type Reader<'a> = proto::Reader<'a, true>;
 type Field<'a> = proto::Field<'a, true>;

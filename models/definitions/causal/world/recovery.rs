@@ -3,11 +3,11 @@
 use std::iter;
 use std::sync::Arc;
 
-use concord_systems::causal::process::layout::{self, CHECKPOINT, CLOCK};
-use concord_systems::causal::process::recovery::{self, Recovered, Source};
-use concord_systems::causal::process::{Error, Parameters};
-use concord_systems::causal::replica::journal::Contents;
-use concord_systems::causal::{Clock, Settings};
+use concord_causal::process::layout::{self, CHECKPOINT, CLOCK};
+use concord_causal::process::recovery::{self, Recovered, Source};
+use concord_causal::process::{Error, Parameters};
+use concord_causal::replica::journal::Contents;
+use concord_causal::{Clock, Settings};
 
 use super::disk::{Disk, Loss};
 use super::expected::Expected;

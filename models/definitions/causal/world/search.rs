@@ -2,10 +2,10 @@
 //!
 //! A walk selects its elements and its failing operations in steps of their own. Here, each step has its arguments.
 
-use concord_systems::causal::process::Parameters;
-use concord_systems::causal::process::layout::SPARE_BYTES;
-use concord_systems::causal::replica::BACKLOG;
-use concord_systems::causal::replica::transfer::{MAX_WINDOW, MIN_WINDOW};
+use concord_causal::process::Parameters;
+use concord_causal::process::layout::SPARE_BYTES;
+use concord_causal::replica::BACKLOG;
+use concord_causal::replica::transfer::{MAX_WINDOW, MIN_WINDOW};
 
 use super::action::{Action, CLONE, HostStep, LinkStep};
 use super::calls::{Element, Operation};

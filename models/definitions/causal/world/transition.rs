@@ -1,8 +1,8 @@
 //! The enabled actions of a cluster, and their effects.
 
-use concord_systems::causal::process::layout::CHECKPOINT;
-use concord_systems::causal::replica::BACKLOG;
-use concord_systems::causal::replica::transfer::{Connection, MAX_WINDOW, Pace};
+use concord_causal::process::layout::CHECKPOINT;
+use concord_causal::replica::BACKLOG;
+use concord_causal::replica::transfer::{Connection, MAX_WINDOW, Pace};
 
 use super::action::{Action, CLONE, HostStep, LinkStep, host_name};
 use super::calls::Operation;

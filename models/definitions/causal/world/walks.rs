@@ -1,14 +1,14 @@
 //! `causal/walks`: groups of realistic sizes, with every call and every fault enabled at once.
 
-use concord_systems::causal::process::Parameters;
-use concord_systems::causal::replica::BACKLOG;
-use concord_systems::causal::replica::transfer::MIN_WINDOW;
+use concord_causal::process::Parameters;
+use concord_causal::replica::BACKLOG;
+use concord_causal::replica::transfer::MIN_WINDOW;
+use concord_checker::registry::Variant;
 
 use super::action::{self, Action};
 use super::calls::{Element, MAILBOXES};
 use super::ledger::{MAX_MEMBERS, Messages};
 use super::{Cluster, REUSED_INCARNATION, transition};
-use crate::registry::Variant;
 use crate::view::{Causal, Observable};
 use crate::world::walks::{self, Sample, Walked};
 use crate::world::{Setup, Size};

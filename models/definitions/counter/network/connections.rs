@@ -3,14 +3,14 @@
 //! Each node dials its peers, and sends one request at a time on each connection. As with TCP, a missing message
 //! breaks its connection. The dialer finds out through a heartbeat, and dials again.
 
-use concord_systems::counter::transfer::{
+use concord_checker::cluster::{Cause, Effect, Event, Protocol, Seen};
+use concord_counter::transfer::{
     Config, Incarnation, Message, Origin, RangeDigest, Reply, Version,
 };
-use concord_systems::counter::{Direction, Generation};
+use concord_counter::{Direction, Generation};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::cluster::{Cause, Effect, Event, Protocol, Seen};
 use crate::counter::host::{Host, Table};
 use crate::counter::world::{NAMES, entries_text, message_text};
 use crate::violation::violates;

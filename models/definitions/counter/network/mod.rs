@@ -2,18 +2,18 @@
 
 mod connections;
 
+use concord_checker::Check;
+use concord_checker::cluster::{self, ClientProgram, ClusterBounds, Faults, Order};
+use concord_checker::registry::{Budget, Precompiled, VariantOf};
+use concord_search::model::{Checkable, Fairness, Stated, claims};
 use connections::{Connections, Disk, Increment};
 
 use crate::assumptions::{no_cut_link, no_death};
-use crate::check::Check;
-use crate::checker::{Checkable, Fairness, Stated, claims};
-use crate::cluster::{self, ClientProgram, ClusterBounds, Faults, Order};
 use crate::predicates::{all_equal, fairness_if, node_images, node_name, replicas};
-use crate::registry::{Budget, Precompiled, VariantOf};
 use crate::violation::{always, always_eventually, holds, joined};
 
 type Cluster = cluster::Cluster<Connections>;
-type Claim = crate::checker::Claim<Cluster>;
+type Claim = concord_search::model::Claim<Cluster>;
 type State = cluster::State<Connections>;
 
 const FAIR: Fairness = Fairness {

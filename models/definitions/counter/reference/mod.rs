@@ -7,13 +7,13 @@ mod protocol;
 pub mod reads;
 mod variants;
 
-use concord_systems::counter::replay::Strategies;
+use concord_checker::cluster::{ClientProgram, ClusterBounds, Publications};
+use concord_checker::registry::{Budget, Precompiled};
+use concord_counter::replay::Strategies;
+use concord_search::model::{Checkable, claims};
 
-use crate::checker::{Checkable, claims};
-use crate::cluster::{ClientProgram, ClusterBounds, Publications};
 use crate::documented_model;
 use crate::merkle::pair;
-use crate::registry::{Budget, Precompiled};
 
 use properties::{Cluster, properties};
 use protocol::{Call, Counter};

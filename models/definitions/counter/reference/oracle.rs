@@ -1,8 +1,8 @@
 //! The oracle for reads: recomputes sums from the entries, independently of the counter's own queries.
 
-use concord_systems::counter::Direction;
-use concord_systems::counter::replay::Small;
-use concord_systems::merkle::Disk;
+use concord_counter::Direction;
+use concord_counter::replay::Small;
+use concord_merkle::Disk;
 
 /// Returns the sum of a counter's increments or decrements.
 pub(super) fn sum(disk: &Disk<Small>, direction: Direction, key: u8) -> u64 {

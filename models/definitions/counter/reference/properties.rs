@@ -1,12 +1,12 @@
 //! The properties of a cluster of counters.
 
-use concord_systems::counter::Direction;
-use concord_systems::counter::replay::{Small, SmallAddress, State};
-use concord_systems::merkle::Disk;
+use concord_checker::cluster::{self, Publications};
+use concord_counter::Direction;
+use concord_counter::replay::{Small, SmallAddress, State};
+use concord_merkle::Disk;
+use concord_search::model::{Fairness, Stated};
 
 use crate::assumptions::no_cut_link;
-use crate::checker::{Fairness, Stated};
-use crate::cluster::{self, Publications};
 use crate::merkle::{self, Replicated, agree};
 use crate::predicates::{
     Crashed, all_equal, at_some_node, crashed, crashes_reached, fairness_if, invariant, machines,
@@ -19,7 +19,7 @@ use super::protocol::{Call, Counter, bumps_text};
 
 /// The cluster model instantiated with the counter protocol.
 pub(super) type Cluster = cluster::Cluster<Counter>;
-type Claim = crate::checker::Claim<Cluster>;
+type Claim = concord_search::model::Claim<Cluster>;
 type GlobalState = cluster::State<Counter>;
 
 /// The keys of the counters that workloads use.

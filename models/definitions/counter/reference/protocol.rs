@@ -3,20 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use concord_systems::counter::Direction;
-use concord_systems::counter::replay::{
+use concord_base::machine::Machine as _;
+use concord_base::map::FlatSet;
+use concord_checker::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
+use concord_counter::Direction;
+use concord_counter::replay::{
     CallId, Failure, Input, Output, QueryEnd, Small, SmallAddress, SmallKey, State, Strategies,
 };
-use concord_systems::machine::Machine as _;
-use concord_systems::map::FlatSet;
-use concord_systems::merkle::{self, Block, Disk, Fetched, Patience, Write};
+use concord_merkle as merkle;
+use concord_merkle::{Block, Disk, Fetched, Patience, Write};
+use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
 use crate::merkle::{fall_text, fallen_entries};
 use crate::predicates::{node_name, writes};
-use crate::readable;
 use crate::violation::{joined, violates};
 
 use super::properties::KEYS;

@@ -4,20 +4,20 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use concord_systems::counter::keys::Text;
-use concord_systems::counter::replay::{Failure, Input, Output, QueryEnd, State, Strategies};
-use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::Disk;
-use concord_systems::merkle::driver::drive;
+use concord_checker::registry::{Budget, Precompiled, Status, VariantOf};
+use concord_counter::keys::Text;
+use concord_counter::replay::{Failure, Input, Output, QueryEnd, State, Strategies};
+use concord_counter::{DataKey, Direction, Generation};
+use concord_merkle::Disk;
+use concord_merkle::driver::drive;
+use concord_search::model::{self, Bound, Bounds, Checkable, Stated};
+use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use stateright::Model;
 
-use crate::checker::{self, Bound, Bounds, Checkable, Stated};
-use crate::documented_model;
-use crate::registry::{Budget, Precompiled, Status, VariantOf};
 use crate::violation::{always, joined, violates};
-use crate::{merkle, readable};
+use crate::{documented_model, merkle};
 
 /// Returns the model `counter/reads`.
 pub fn model() -> Precompiled<impl Checkable> {
@@ -272,11 +272,11 @@ impl Model for Reads {
     }
 }
 
-type Claim = crate::checker::Claim<Reads>;
+type Claim = concord_search::model::Claim<Reads>;
 
 impl Checkable for Reads {
     fn bounds(&self) -> Bounds {
-        checker::bounds([
+        model::bounds([
             ("bumps", self.bumps),
             ("reads", self.reads),
             ("keys", KEYS.len() as u8),
@@ -358,7 +358,7 @@ impl Checkable for Reads {
     }
 
     fn claims(&self) -> Vec<Claim> {
-        checker::claims(properties(self))
+        model::claims(properties(self))
     }
 }
 

@@ -1,13 +1,10 @@
 //! The open defects of upstream's counter, as variants. Each removes a remedy, or allows another fault.
 
-use concord_systems::counter::replay::{Lock, PublishFailure, Strategies};
-use concord_systems::merkle::strategy::{
-    FirstFetch, Interruption, LocalWrite, Unreadable, WalkRoot,
-};
-
-use crate::cluster::{ClientProgram, Faults};
-use crate::registry::Status::Present;
-use crate::registry::VariantOf;
+use concord_checker::cluster::{ClientProgram, Faults};
+use concord_checker::registry::Status::Present;
+use concord_checker::registry::VariantOf;
+use concord_counter::replay::{Lock, PublishFailure, Strategies};
+use concord_merkle::strategy::{FirstFetch, Interruption, LocalWrite, Unreadable, WalkRoot};
 
 use super::UP;
 use super::properties::Cluster;

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use concord_systems::counter::Direction;
+use concord_counter::Direction;
 use serde::{Deserialize, Serialize};
 
 use super::deployment::{Feature, NAMES, Topology, path};

@@ -2,9 +2,9 @@
 
 use std::sync::LazyLock;
 
-use concord_systems::counter::process::Budget;
-use concord_systems::counter::transfer::{Capacity, Config};
-use concord_systems::counter::{Generation, MAX_AMOUNT};
+use concord_counter::process::Budget;
+use concord_counter::transfer::{Capacity, Config};
+use concord_counter::{Generation, MAX_AMOUNT};
 use serde::{Deserialize, Serialize};
 
 use super::posts::POSTS;

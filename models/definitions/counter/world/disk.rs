@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 use std::ops::Range;
 
-use concord_systems::counter::wal::File;
+use concord_counter::wal::File;
 use serde::{Deserialize, Serialize};
 
 pub(super) const SECTOR: u64 = 32;

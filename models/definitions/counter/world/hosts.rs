@@ -1,7 +1,7 @@
 //! The calls, the life cycle and the faults of each node.
 
-use concord_systems::counter::Direction;
-use concord_systems::counter::transfer::Ticket;
+use concord_counter::Direction;
+use concord_counter::transfer::Ticket;
 
 use super::Cluster;
 use super::action::{Action, LinkStep, NodeStep};

@@ -5,8 +5,10 @@
 
 use std::fmt::{self, Display};
 
-use concord_systems::counter::process::Store as _;
-use concord_systems::counter::wal::{Checkpoint, Config, Host as _, Recovered, Resize};
+use concord_checker::registry::{Precompiled, Variant};
+use concord_counter::process::Store as _;
+use concord_counter::wal::{Checkpoint, Config, Host as _, Recovered, Resize};
+use concord_search::model::{Mark, MarkKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -15,8 +17,6 @@ use super::properties::{
     CRASH_IS_NOT_DAMAGE, DATABASE_IS_SEPARATE, Halt, Outcome, RECORDS_APPLY_ONCE, RECORDS_SURVIVE,
 };
 use super::store::{FIRST_PAGE, Store};
-use crate::checker::{Mark, MarkKind};
-use crate::registry::{Precompiled, Variant};
 use crate::shared::Shared;
 use crate::view::{Counter, Events, Observable, Reader};
 use crate::world::preset::{Preset, Searched};

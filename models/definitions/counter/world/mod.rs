@@ -26,12 +26,12 @@ mod view;
 
 use std::hash::{Hash, Hasher};
 
-use concord_systems::counter::transfer::Message;
+use concord_checker::registry::Variant;
+use concord_counter::transfer::Message;
+use concord_search::model::{Mark, MarkKind};
 use serde_json::{Map, Value};
 
 use super::host::Table;
-use crate::checker::{Mark, MarkKind};
-use crate::registry::Variant;
 use crate::shared::Shared;
 use crate::view::{Counter, Events, Observable, Reader};
 use crate::world::walks::{self, PathHash, Sample, Walked};

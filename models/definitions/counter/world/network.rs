@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::process::{Incoming, Store as _};
-use concord_systems::counter::transfer::{Incarnation, Message, RangeDigest, Reply, Sweep};
+use concord_counter::process::{Incoming, Store as _};
+use concord_counter::transfer::{Incarnation, Message, RangeDigest, Reply, Sweep};
 
 use super::Cluster;
 use super::action::{Action, LinkStep, Outage, Route};

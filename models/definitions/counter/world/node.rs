@@ -3,14 +3,12 @@
 use std::ops::{ControlFlow, Deref, DerefMut};
 use std::sync::Arc;
 
-use concord_systems::counter::process::{
-    Flush, Incoming, Options, Process, Staging, Store as _, SyncPolicy,
+use concord_counter::process::{
+    self, Flush, Incoming, Options, Process, Staging, Store as _, SyncPolicy,
 };
-use concord_systems::counter::shell::{Counted, Live};
-use concord_systems::counter::transfer::{
-    Cache, Entries, Incarnation, Message, Origin, Sweep, Table as _,
-};
-use concord_systems::counter::{CounterDelta, DataKey, Direction, Generation, PnCounters, process};
+use concord_counter::shell::{Counted, Live};
+use concord_counter::transfer::{Cache, Entries, Incarnation, Message, Origin, Sweep, Table as _};
+use concord_counter::{CounterDelta, DataKey, Direction, Generation, PnCounters};
 
 use super::deployment::{Deployment, DriverBug, Feature, NAMES, path};
 use super::network::Snapshot;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{Action, Version};
-use concord_systems::counter::{DataKey, Direction};
+use concord_counter::transfer::{Action, Version};
+use concord_counter::{DataKey, Direction};
 
 use super::Cluster;
 use super::deployment::NAMES;

@@ -1,12 +1,12 @@
 //! The searched models of the counter's world.
 
-use concord_systems::counter::Direction::{self, Decr, Incr};
+use concord_checker::registry::{Precompiled, Variant};
+use concord_counter::Direction::{self, Decr, Incr};
 
 use super::Cluster;
 use super::action::{Action, NodeStep};
 use super::deployment::{Feature, Topology};
 use super::properties::*;
-use crate::registry::{Precompiled, Variant};
 use crate::view::{Counter, Observable};
 use crate::world::preset::{self, Searched as _};
 use crate::world::{Requirement, World as _};

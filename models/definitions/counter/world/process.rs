@@ -2,7 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use concord_systems::counter::process::Process;
+use concord_counter::process::Process;
 
 use super::store::Store;
 

@@ -1,6 +1,6 @@
 //! The properties of the counter's world, and the ways in which a step ends early.
 
-use concord_systems::counter::process;
+use concord_counter::process;
 
 use crate::comparisons::comparison;
 use crate::world::{Requirement, Violation};

@@ -1,9 +1,7 @@
 //! Compares the reads, the listings and the status of a node with its reference.
 
-use concord_systems::counter::DataKey;
-use concord_systems::counter::transfer::{
-    Incarnation, Listing, Message, Replica, Summary, Version,
-};
+use concord_counter::DataKey;
+use concord_counter::transfer::{Incarnation, Listing, Message, Replica, Summary, Version};
 
 use super::deployment::path;
 use super::node::Node;

@@ -1,7 +1,7 @@
 //! Opens a store after a stop, and compares the recovered records with those that were appended.
 
-use concord_systems::counter::transfer::{KeyRange, Rebuild, Replay};
-use concord_systems::counter::wal::{Host as _, Recovered, Wal};
+use concord_counter::transfer::{KeyRange, Rebuild, Replay};
+use concord_counter::wal::{Host as _, Recovered, Wal};
 
 use super::disk::{Damage, Process, Survivors};
 use super::properties::{Outcome, ensure};

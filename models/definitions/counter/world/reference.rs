@@ -4,9 +4,9 @@ use std::fmt::{self, Display};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use concord_systems::counter::Direction;
-use concord_systems::counter::transfer::{Entries, Version};
-use concord_systems::map::SortedMap;
+use concord_base::map::SortedMap;
+use concord_counter::Direction;
+use concord_counter::transfer::{Entries, Version};
 
 use super::posts::SHARED;
 use crate::shared::Shared;

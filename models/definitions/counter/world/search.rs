@@ -1,6 +1,6 @@
 //! The steps that a search of the counter's world can take.
 
-use concord_systems::counter::Direction;
+use concord_counter::Direction;
 
 use super::Cluster;
 use super::action::{Action, LinkStep, NodeStep, Outage};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_systems::counter::transfer::{Incarnation, Message, Version};
+use concord_counter::transfer::{Incarnation, Message, Version};
 
 use super::deployment::NAMES;
 use super::node::Node;

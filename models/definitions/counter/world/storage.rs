@@ -3,10 +3,10 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use concord_systems::counter::Generation;
-use concord_systems::counter::process::{self, Append, Fold};
-use concord_systems::counter::transfer::{Record, Table, Ticket, Visitor};
-use concord_systems::counter::wal::{Checkpoint, Host, Wal};
+use concord_counter::Generation;
+use concord_counter::process::{self, Append, Fold};
+use concord_counter::transfer::{Record, Table, Ticket, Visitor};
+use concord_counter::wal::{Checkpoint, Host, Wal};
 
 use super::properties::{Halt, Outcome, ensure};
 use super::reference::Versions;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{KeyRange, Replay, Ticket};
-use concord_systems::counter::wal::{Checkpoint, Config, File as _, Host, Note, Wal};
+use concord_counter::transfer::{KeyRange, Replay, Ticket};
+use concord_counter::wal::{Checkpoint, Config, File as _, Host, Note, Wal};
 
 use super::disk::{Damage, Disk, Killed, Process, SECTOR, Survivors};
 use super::properties::{Halt, Outcome, ensure};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use concord_systems::counter::keys::saturate;
-use concord_systems::counter::process::{self, Cursor, Flush, Incoming};
-use concord_systems::counter::transfer::{Incarnation, Message, Origin, Version};
-use concord_systems::counter::{DataKey, Direction};
+use concord_counter::keys::saturate;
+use concord_counter::process::{self, Cursor, Flush, Incoming};
+use concord_counter::transfer::{Incarnation, Message, Origin, Version};
+use concord_counter::{DataKey, Direction};
 
 use super::deployment::path;
 use super::node::{Node, delta};

@@ -1,6 +1,6 @@
 //! The view of the counter's world.
 
-use concord_systems::counter::{DataKey, Direction};
+use concord_counter::{DataKey, Direction};
 
 use super::Cluster;
 use super::action::{Action, LinkStep, NodeStep};

@@ -2,15 +2,15 @@
 
 use std::fmt::{self, Display};
 
-use concord_systems::pullsync::Mode;
-use concord_systems::pullsync::limits::EPOCHS;
-use concord_systems::pullsync::message::Purpose;
-use concord_systems::pullsync::process::Opener;
-use concord_systems::pullsync::puller::Worker;
+use concord_checker::cluster::letter;
+use concord_pullsync::Mode;
+use concord_pullsync::limits::EPOCHS;
+use concord_pullsync::message::Purpose;
+use concord_pullsync::process::Opener;
+use concord_pullsync::puller::Worker;
 use serde::{Deserialize, Serialize};
 
 use super::space::BINS;
-use crate::cluster::letter;
 
 /// The action kinds with their weights. A restart discards all exchanges, so it must be rarer than their steps.
 pub(super) const KINDS: &[(&str, u32)] = &[

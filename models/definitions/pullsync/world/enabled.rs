@@ -1,6 +1,6 @@
 //! The actions that a cluster enables.
 
-use concord_systems::pullsync::Mode;
+use concord_pullsync::Mode;
 
 use super::Cluster;
 use super::action::{

@@ -1,7 +1,7 @@
 //! An eviction with the answers of a node's peers, and its checks (spec 3.5).
 
-use concord_systems::pullsync::eviction::{Candidate, Eviction, keeps, outdated};
-use concord_systems::pullsync::process::Input;
+use concord_pullsync::eviction::{Candidate, Eviction, keeps, outdated};
+use concord_pullsync::process::Input;
 
 use super::Cluster;
 use super::properties::{LAST_COPY_KEPT, UPLOADS_NOT_EVICTED};

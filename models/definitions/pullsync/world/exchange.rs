@@ -1,9 +1,9 @@
 //! The oracle for one outgoing exchange (spec 7).
 
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::message::{Exchanged, Failure, Purpose};
-use concord_systems::pullsync::puller::{Range, Worker};
-use concord_systems::pullsync::{Chunk, Message, Mode, Output};
+use concord_pullsync::error::Reason;
+use concord_pullsync::message::{Exchanged, Failure, Purpose};
+use concord_pullsync::puller::{Range, Worker};
+use concord_pullsync::{Chunk, Message, Mode, Output};
 
 use super::host::Observed;
 use super::properties::{CANCELS_FAILURES, EXCHANGE_OUTCOME};

@@ -3,10 +3,11 @@
 use std::num::NonZeroU64;
 use std::ops::Range;
 
-use concord_systems::pullsync::node::Running;
-use concord_systems::pullsync::process::{self, Options};
-use concord_systems::pullsync::puller::seal;
-use concord_systems::pullsync::{Chunk, Input, Mode, Node, Output, Process, Settings};
+use concord_checker::cluster::letter;
+use concord_pullsync::node::Running;
+use concord_pullsync::process::{self, Options};
+use concord_pullsync::puller::seal;
+use concord_pullsync::{Chunk, Input, Mode, Node, Output, Process, Settings};
 
 use super::Cluster;
 use super::action::{Call, Operation, Pick, Publication, Restart};
@@ -23,7 +24,6 @@ use super::space::{
 use super::store::{Access, Store, Write};
 use super::streams::Streams;
 use super::tables::Contents;
-use crate::cluster::letter;
 use crate::shared::Shared;
 use crate::world::{Violation, Witnessed, require};
 

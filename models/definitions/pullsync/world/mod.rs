@@ -26,13 +26,13 @@ mod tables;
 mod versions;
 mod view;
 
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::process::Input;
+use concord_checker::cluster::letter;
+use concord_checker::registry::Variant;
+use concord_pullsync::error::Reason;
+use concord_pullsync::process::Input;
+use concord_search::model::{Mark, MarkKind};
 use serde_json::{Map, Value};
 
-use crate::checker::{Mark, MarkKind};
-use crate::cluster::letter;
-use crate::registry::Variant;
 use crate::shared::Shared;
 use crate::view::{Events, Observable, Pullsync, Reader};
 use crate::world::walks::{self, Sample, Walked};

@@ -1,9 +1,9 @@
 //! Connections and their streams. Each stream delivers in order, and different streams overtake each other.
 
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::message::Protocol;
-use concord_systems::pullsync::process::{Connection, Input, Opening};
-use concord_systems::pullsync::{Message, Output};
+use concord_pullsync::error::Reason;
+use concord_pullsync::message::Protocol;
+use concord_pullsync::process::{Connection, Input, Opening};
+use concord_pullsync::{Message, Output};
 
 use super::Cluster;
 use super::action::{Forgery, Lane, Request};

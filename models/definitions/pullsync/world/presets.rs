@@ -3,13 +3,13 @@
 //! Node `a` puts the first four chunks into its bins 1, 1, 2 and 1. With pages of two, they fill one page, begin a
 //! second, and reach a second bin.
 
-use concord_systems::pullsync::Mode;
+use concord_checker::registry::{Precompiled, Status, Variant};
+use concord_pullsync::Mode;
 
 use super::action::Action::{Call as At, Restart as Restarts};
 use super::action::{Action, Call, Loss, Pick, Publication, Restart};
 use super::properties::*;
 use super::{Cluster, SNAPSHOT_TRUSTED};
-use crate::registry::{Precompiled, Status, Variant};
 use crate::view::{Observable, Pullsync};
 use crate::world::preset::{self, Script};
 

@@ -2,14 +2,14 @@
 
 use std::ops::Range;
 
-use concord_systems::pullsync::Chunk;
-use concord_systems::pullsync::puller::Worker;
+use concord_checker::cluster::letter;
+use concord_pullsync::Chunk;
+use concord_pullsync::puller::Worker;
 
 use super::Cluster;
 use super::host::has_cursors;
 use super::network::{host_of, opener, other_end};
 use super::space::{BINS, Names, order, show_peer};
-use crate::cluster::letter;
 use crate::comparisons::comparison;
 use crate::world::{Requirement, Violation, require};
 

@@ -1,11 +1,11 @@
 //! The oracle for a node's peers, workers and writes (spec 9). It follows the core's inputs, and checks its outputs.
 
-use concord_systems::map::FlatMap;
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::message::{Exchanged, Failure, Purpose};
-use concord_systems::pullsync::puller::{Range, Worker, WorkerState};
-use concord_systems::pullsync::{Input, Message, Mode, Output};
+use concord_base::map::FlatMap;
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::error::Reason;
+use concord_pullsync::message::{Exchanged, Failure, Purpose};
+use concord_pullsync::puller::{Range, Worker, WorkerState};
+use concord_pullsync::{Input, Message, Mode, Output};
 
 use super::exchange::{Choices, Ending, Outgoing, WorkerKey};
 use super::host::Observed;

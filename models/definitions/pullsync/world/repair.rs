@@ -1,11 +1,11 @@
 //! Checks a process's searches for lost chunks (spec 9.7).
 
-use concord_systems::pullsync::process::repair::Missing;
+use concord_checker::cluster::letter;
+use concord_pullsync::process::repair::Missing;
 
 use super::Cluster;
 use super::properties::REPAIR_RESTORES;
 use super::space::bin_at;
-use crate::cluster::letter;
 use crate::world::{Violation, require};
 
 impl Cluster {

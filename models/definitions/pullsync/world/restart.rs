@@ -2,11 +2,11 @@
 
 use std::num::NonZeroU64;
 
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::limits::EPOCHS;
-use concord_systems::pullsync::process::repair::{self, LostChunks};
-use concord_systems::pullsync::process::{Input, Options, rebuild, store};
-use concord_systems::pullsync::{Chunk, Process, Settings};
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::limits::EPOCHS;
+use concord_pullsync::process::repair::{self, LostChunks};
+use concord_pullsync::process::{Input, Options, rebuild, store};
+use concord_pullsync::{Chunk, Process, Settings};
 
 use super::Cluster;
 use super::action::{Loss, Restart};

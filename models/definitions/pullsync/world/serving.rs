@@ -1,10 +1,10 @@
 //! The oracle for a node's incoming streams (spec 3.1 and 8). It follows the core's inputs, and checks its outputs.
 
-use concord_systems::map::FlatMap;
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::message::Protocol;
-use concord_systems::pullsync::space::Delivery;
-use concord_systems::pullsync::{Input, Message, Output};
+use concord_base::map::FlatMap;
+use concord_pullsync::error::Reason;
+use concord_pullsync::message::Protocol;
+use concord_pullsync::space::Delivery;
+use concord_pullsync::{Input, Message, Output};
 
 use super::host::Observed;
 use super::properties::{ANSWERS_REQUESTS, DELIVERS_WANTED, MATCHES_STORE, REGISTRY_EXACT};

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::pullsync::limits::{HASH_SIZE, MAX_MESSAGE, STAMP_SIZE};
-use concord_systems::pullsync::space::Delivery;
-use concord_systems::pullsync::{Address, Batches, Message, Real, Space, wire};
+use concord_checker::cluster::letter;
+use concord_pullsync::limits::{HASH_SIZE, MAX_MESSAGE, STAMP_SIZE};
+use concord_pullsync::space::Delivery;
+use concord_pullsync::{Address, Batches, Message, Real, Space, wire};
 use serde::Serialize;
 
 use super::properties::CODEC_ROUND_TRIP;
-use crate::cluster::letter;
 use crate::world::{Violation, require};
 
 pub(super) const BINS: u8 = 4;

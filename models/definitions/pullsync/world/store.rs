@@ -3,11 +3,11 @@
 use std::cell::{Cell, RefCell};
 use std::num::NonZeroU64;
 
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::process::repair::{self, Candidate, LostChunks, Missing};
-use concord_systems::pullsync::process::{self, Commit, Done, store};
-use concord_systems::pullsync::store::{Placed, Scan};
-use concord_systems::pullsync::{
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::process::repair::{self, Candidate, LostChunks, Missing};
+use concord_pullsync::process::{self, Commit, Done, store};
+use concord_pullsync::store::{Placed, Scan};
+use concord_pullsync::{
     Batches, Chunk, Input, IntervalSet, Mode, Node, Output, Storage, StoreError,
 };
 

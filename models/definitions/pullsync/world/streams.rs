@@ -1,9 +1,9 @@
 //! A node's open streams. They follow only the core's inputs and outputs, so they assume nothing about its decisions.
 
-use concord_systems::map::FlatMap;
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::message::Purpose;
-use concord_systems::pullsync::{Input, Message, Output};
+use concord_base::map::FlatMap;
+use concord_pullsync::error::Reason;
+use concord_pullsync::message::Purpose;
+use concord_pullsync::{Input, Message, Output};
 
 use super::host::Observed;
 use super::properties::{FETCHED_FROM_ONE_PEER, SLOW_PEER_ISOLATED, TOPMOST_BACKED};

@@ -2,12 +2,12 @@
 
 use std::ops::RangeInclusive;
 
-use concord_systems::map::{FlatMap, FlatSet};
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::process::rebuild::{Index, Salvage, Table, Visit};
-use concord_systems::pullsync::process::{Listing, LossRecord, Losses, Place, Tables};
-use concord_systems::pullsync::store::Version;
-use concord_systems::pullsync::{Batches, Chunk, IntervalSet};
+use concord_base::map::{FlatMap, FlatSet};
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::process::rebuild::{Index, Salvage, Table, Visit};
+use concord_pullsync::process::{Listing, LossRecord, Losses, Place, Tables};
+use concord_pullsync::store::Version;
+use concord_pullsync::{Batches, Chunk, IntervalSet};
 
 use super::action::Loss;
 use super::space::{BINS, Names};

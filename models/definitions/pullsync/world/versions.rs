@@ -2,15 +2,15 @@
 
 use std::fmt::{self, Display};
 
-use concord_systems::pullsync::Chunk;
-use concord_systems::pullsync::store::fingerprints;
+use concord_checker::cluster::letter;
+use concord_pullsync::Chunk;
+use concord_pullsync::store::fingerprints;
 
 use super::Cluster;
 use super::properties::REQUESTS_MISSING_ONLY;
 use super::space::{Names, batch, bin_at, is_valid, order, serial};
 use super::store::{Access, Store};
 use super::tables::Contents;
-use crate::cluster::letter;
 use crate::world::{Violation, require};
 
 /// A payload, with the highest serial of each batch that has paid for its address.

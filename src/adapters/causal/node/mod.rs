@@ -22,12 +22,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use concord_systems::causal::shell::{Shell, Unanswered};
-use concord_systems::causal::trace::Look;
-use concord_systems::causal::{
-    FramedRequest, Name, Node as Member, Settings, SubmitError, Submitted,
-};
-use concord_systems::replay;
+use concord_causal::shell::{Shell, Unanswered};
+use concord_causal::trace::Look;
+use concord_causal::{FramedRequest, Name, Node as Member, Settings, SubmitError, Submitted};
+use concord_trace as replay;
 use thiserror::Error;
 
 use super::directory::Folder;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use concord_systems::causal::replica::transfer::Packet;
-use concord_systems::causal::replica::{MessageId, Replica, UpdateError};
-use concord_systems::causal::shell::{self, Unanswered};
-use concord_systems::causal::{FramedRequest, Name, Node as Member, SubmitError, Submitted};
+use concord_causal::replica::transfer::Packet;
+use concord_causal::replica::{MessageId, Replica, UpdateError};
+use concord_causal::shell::{self, Unanswered};
+use concord_causal::{FramedRequest, Name, Node as Member, SubmitError, Submitted};
 
 use super::super::directory::Folder;
 use super::super::error::StoreError;

@@ -4,8 +4,8 @@ use std::io;
 use std::net::{SocketAddr, TcpStream};
 
 use bytes::Bytes;
-use concord_systems::causal::replica::UpdateError;
-use concord_systems::causal::replica::transfer::{MAX_WINDOW, Packet};
+use concord_causal::replica::UpdateError;
+use concord_causal::replica::transfer::{MAX_WINDOW, Packet};
 
 use super::super::tls::{Incoming, PeerRequest, bound};
 use super::sender::LinkError;

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use concord_systems::causal::Node as Member;
-use concord_systems::causal::process::recovery::Recovered;
-use concord_systems::causal::replica::transfer::{Connection, MIN_WINDOW, Transfers};
-use concord_systems::causal::replica::{Replica, journal};
+use concord_causal::Node as Member;
+use concord_causal::process::recovery::Recovered;
+use concord_causal::replica::transfer::{Connection, MIN_WINDOW, Transfers};
+use concord_causal::replica::{Replica, journal};
 
 use super::super::error::{StoreError, described};
 use super::super::replica::{cluster_of, fresh_incarnation};

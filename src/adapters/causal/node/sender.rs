@@ -4,10 +4,10 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Instant;
 
-use concord_systems::causal::replica::UpdateError;
-use concord_systems::causal::replica::transfer::{self, MIN_WINDOW, Pace, Packet};
-use concord_systems::causal::shell::Unanswered;
-use concord_systems::causal::{Name, Node as Member, Settings};
+use concord_causal::replica::UpdateError;
+use concord_causal::replica::transfer::{self, MIN_WINDOW, Pace, Packet};
+use concord_causal::shell::Unanswered;
+use concord_causal::{Name, Node as Member, Settings};
 use thiserror::Error;
 
 use super::super::tls::{Outgoing, bound, malformed};

@@ -1,4 +1,4 @@
-use concord_systems::causal::framed;
+use concord_causal::framed;
 
 use super::read_frame;
 

@@ -5,11 +5,11 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::keys::Text;
-use concord_systems::counter::transfer::Action;
-use concord_systems::merkle::driver::Backend as _;
-use concord_systems::stats::Stat;
-use concord_systems::stats::disk::Change;
+use concord_counter::keys::Text;
+use concord_counter::transfer::Action;
+use concord_merkle::driver::Backend as _;
+use concord_stats::Stat;
+use concord_stats::disk::Change;
 use redb::{ReadTransaction, WriteTransaction};
 use serde_json::Value;
 

@@ -24,8 +24,8 @@ use std::sync::{Arc, Mutex, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use concord_systems::counter::Generation;
-use concord_systems::counter::transfer::Incarnation;
+use concord_counter::Generation;
+use concord_counter::transfer::Incarnation;
 use thiserror::Error;
 
 use super::commit::CommitError;
@@ -529,10 +529,10 @@ impl fmt::Debug for Node {
 mod tests {
     use std::sync::mpsc::Receiver;
 
-    use concord_systems::counter::Direction;
-    use concord_systems::counter::process::Incoming;
-    use concord_systems::counter::transfer::{Message, Origin, Version};
-    use concord_systems::stats::Op;
+    use concord_counter::Direction;
+    use concord_counter::process::Incoming;
+    use concord_counter::transfer::{Message, Origin, Version};
+    use concord_stats::Op;
 
     use super::transfer::Session;
     use super::*;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Instant;
 
-use concord_systems::counter::transfer::Incarnation;
+use concord_counter::transfer::Incarnation;
 
 use crate::threads::locked;
 

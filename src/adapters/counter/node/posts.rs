@@ -8,10 +8,10 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::Action;
-use concord_systems::counter::{DataKey, Direction};
-use concord_systems::merkle::key::escape;
-use concord_systems::stats::{Failure, Op, Returns, Stat, TweetStats};
+use concord_counter::transfer::Action;
+use concord_counter::{DataKey, Direction};
+use concord_merkle::key::escape;
+use concord_stats::{Failure, Op, Returns, Stat, TweetStats};
 use thiserror::Error;
 
 use super::requests::{RequestError, TracedCounter};

@@ -9,8 +9,8 @@ use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
 use std::sync::Mutex;
 
-use concord_systems::counter::Generation;
-use concord_systems::counter::transfer::Entries;
+use concord_counter::Generation;
+use concord_counter::transfer::Entries;
 use serde_json::{Value, json};
 
 use crate::counter::shared::Durability;
@@ -316,9 +316,9 @@ fn stored_since(start: &[u8], entries: &Entries) -> Option<u128> {
 
 #[cfg(test)]
 mod tests {
-    use concord_systems::counter::replay::replay;
-    use concord_systems::counter::transfer::Version;
-    use concord_systems::replay::Outcome;
+    use concord_counter::replay::replay;
+    use concord_counter::transfer::Version;
+    use concord_trace::Outcome;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use concord_systems::counter::transfer::KeyRange;
+use concord_counter::transfer::KeyRange;
 
 use super::{Event, EventHandler, Shared, SharedCounter};
 use crate::error::Error;

@@ -3,11 +3,11 @@
 use std::io;
 use std::sync::{Arc, MutexGuard};
 
-use concord_systems::counter::keys::saturate;
-use concord_systems::counter::process::{self, Cursor, Page, Staging};
-use concord_systems::counter::transfer::Action;
-use concord_systems::counter::{DataKey, Direction, KeyError, MAX_AMOUNT};
-use concord_systems::stats::{Op, Returns};
+use concord_counter::keys::saturate;
+use concord_counter::process::{self, Cursor, Page, Staging};
+use concord_counter::transfer::Action;
+use concord_counter::{DataKey, Direction, KeyError, MAX_AMOUNT};
+use concord_stats::{Op, Returns};
 use serde_json::{Value, json};
 use thiserror::Error;
 

@@ -10,8 +10,8 @@ use std::sync::{Arc, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use concord_systems::counter::process::Incoming;
-use concord_systems::counter::transfer::{Incarnation, Lag, Message, Origin, Reply};
+use concord_counter::process::Incoming;
+use concord_counter::transfer::{Incarnation, Lag, Message, Origin, Reply};
 
 use super::namesakes::Process;
 use super::wire::{self, Handshake, Piece};

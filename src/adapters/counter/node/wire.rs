@@ -1,8 +1,6 @@
 //! The wire format of state transfer. Numbers are big-endian, and each string has a four-byte length prefix.
 
-use concord_systems::counter::transfer::{
-    Entries, Incarnation, Message, RangeDigest, Reply, Version,
-};
+use concord_counter::transfer::{Entries, Incarnation, Message, RangeDigest, Reply, Version};
 
 use crate::peers::MAX_FRAME;
 

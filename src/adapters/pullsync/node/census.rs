@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use concord_systems::pullsync::limits::BINS;
-use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
-use concord_systems::pullsync::{Process, Real};
+use concord_pullsync::limits::BINS;
+use concord_pullsync::wire::{Kind, Message, Reader, frame};
+use concord_pullsync::{Process, Real};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 

@@ -5,9 +5,9 @@ use std::sync::mpsc::{self, Sender};
 use std::time::Duration;
 use std::{io, iter};
 
-use concord_systems::pullsync::Address;
-use concord_systems::pullsync::eviction::{self, Eviction};
-use concord_systems::pullsync::limits::HASH_SIZE;
+use concord_pullsync::Address;
+use concord_pullsync::eviction::{self, Eviction};
+use concord_pullsync::limits::HASH_SIZE;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use concord_systems::pullsync::message::Protocol;
-use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
-use concord_systems::pullsync::{Address, Real, process};
+use concord_pullsync::message::Protocol;
+use concord_pullsync::wire::{Kind, Message, Reader, frame};
+use concord_pullsync::{Address, Real, process};
 use socket2::SockRef;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream, lookup_host};

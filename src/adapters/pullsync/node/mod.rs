@@ -26,14 +26,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use concord_systems::pullsync::eviction::Eviction;
-use concord_systems::pullsync::process::repair::{LostChunks, Missing};
-use concord_systems::pullsync::process::{self, Listing, Process};
-use concord_systems::pullsync::shell::{Shell, Undone};
-use concord_systems::pullsync::store::Placed;
-use concord_systems::pullsync::{
-    Address, Batches, Chunk, Mode, Real, Settings, StoreError, limits,
-};
+use concord_pullsync::eviction::Eviction;
+use concord_pullsync::process::repair::{LostChunks, Missing};
+use concord_pullsync::process::{self, Listing, Process};
+use concord_pullsync::shell::{Shell, Undone};
+use concord_pullsync::store::Placed;
+use concord_pullsync::{Address, Batches, Chunk, Mode, Real, Settings, StoreError, limits};
 use thiserror::Error;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::timeout;

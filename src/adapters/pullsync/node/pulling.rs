@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use concord_systems::pullsync::error::{ExchangeError, SealError};
-use concord_systems::pullsync::limits::BINS;
-use concord_systems::pullsync::message::{Exchanged, Failure, Purpose};
-use concord_systems::pullsync::process::{Opener, Opening};
-use concord_systems::pullsync::puller::{CursorsError, WorkerState};
-use concord_systems::pullsync::shell::{Driver, Event as Task};
-use concord_systems::pullsync::{Address, Real, Space as _, Storage, StoreError};
+use concord_pullsync::error::{ExchangeError, SealError};
+use concord_pullsync::limits::BINS;
+use concord_pullsync::message::{Exchanged, Failure, Purpose};
+use concord_pullsync::process::{Opener, Opening};
+use concord_pullsync::puller::{CursorsError, WorkerState};
+use concord_pullsync::shell::{Driver, Event as Task};
+use concord_pullsync::{Address, Real, Space as _, Storage, StoreError};
 use serde::Serialize;
 use tokio::time::{sleep, timeout};
 

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::limits::{MAX, MAX_MESSAGE};
-use concord_systems::pullsync::message::Purpose;
-use concord_systems::pullsync::shell::{Action, Reader, Routines, Writer};
-use concord_systems::pullsync::wire::{self, Kind, frame};
-use concord_systems::pullsync::{Address, Message, Real};
+use concord_pullsync::error::Reason;
+use concord_pullsync::limits::{MAX, MAX_MESSAGE};
+use concord_pullsync::message::Purpose;
+use concord_pullsync::shell::{Action, Reader, Routines, Writer};
+use concord_pullsync::wire::{self, Kind, frame};
+use concord_pullsync::{Address, Message, Real};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf, split};
 use tokio::select;
 use tokio::time::{Instant, sleep_until, timeout};

@@ -17,16 +17,13 @@ use std::num::NonZeroU64;
 use std::path::Path;
 
 use bytes::Bytes;
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::eviction;
-use concord_systems::pullsync::limits::{BINS, HASH_SIZE};
-use concord_systems::pullsync::process::repair::{Candidate, LostChunks, Missing, end};
-use concord_systems::pullsync::process::{
-    Commit, Done, LossRecord, Losses as _, Store, Tables as _, store,
-};
-use concord_systems::pullsync::store::{Placed, Scan, interval_key};
-use concord_systems::pullsync::{
-    Address, Batches, Chunk, IntervalSet, Mode, Real, Storage, StoreError,
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::limits::{BINS, HASH_SIZE};
+use concord_pullsync::process::repair::{Candidate, LostChunks, Missing, end};
+use concord_pullsync::process::{Commit, Done, LossRecord, Losses as _, Store, Tables as _, store};
+use concord_pullsync::store::{Placed, Scan, interval_key};
+use concord_pullsync::{
+    Address, Batches, Chunk, IntervalSet, Mode, Real, Storage, StoreError, eviction,
 };
 use data_encoding::HEXLOWER;
 use redb::{

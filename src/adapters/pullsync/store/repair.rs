@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use concord_systems::pullsync::process::rebuild::{self, Index, Table, Visit};
-use concord_systems::pullsync::process::repair;
-use concord_systems::pullsync::process::{Listing, LossRecord, Place};
-use concord_systems::pullsync::{Address, Real, StoreError};
+use concord_pullsync::process::rebuild::{self, Index, Table, Visit};
+use concord_pullsync::process::{Listing, LossRecord, Place, repair};
+use concord_pullsync::{Address, Real, StoreError};
 use redb::{TableHandle as _, Value};
 
 use super::tables::{Reading, Writing, decode_listing, key_of};

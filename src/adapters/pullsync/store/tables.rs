@@ -5,11 +5,11 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::limits::STAMP_SIZE;
-use concord_systems::pullsync::process::{Listing, LossRecord, Losses, Place, Tables};
-use concord_systems::pullsync::store::{Version, interval_key};
-use concord_systems::pullsync::{Address, Batches, Chunk, IntervalSet, Real};
+use concord_pullsync::epoch::Epoch;
+use concord_pullsync::limits::STAMP_SIZE;
+use concord_pullsync::process::{Listing, LossRecord, Losses, Place, Tables};
+use concord_pullsync::store::{Version, interval_key};
+use concord_pullsync::{Address, Batches, Chunk, IntervalSet, Real};
 use redb::{
     Key, ReadTransaction, ReadableTable, ReadableTableMetadata as _, Table, TableDefinition,
     TableHandle as _, Value, WriteTransaction,

@@ -1,6 +1,6 @@
 //! Finds invalid records in the intact pages of a chunk store.
 
-use concord_systems::pullsync::{Address, Real, Space as _, chunk};
+use concord_pullsync::{Address, Real, Space as _, chunk};
 use data_encoding::HEXLOWER;
 use redb::{ReadTransaction, ReadableTable as _};
 

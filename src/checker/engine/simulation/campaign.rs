@@ -11,7 +11,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, Scope as ThreadScope, ScopedJoinHandle};
 use std::time::Duration;
 
-use concord_counterexample::explanation::Saved;
+use concord_search::counterexample::explanation::Saved;
 use concord_search::diagnostics::AuditReport;
 use concord_search::error::SearchError;
 use concord_search::invalid::{catch_mistake, refuse};

@@ -17,8 +17,8 @@ pub(super) mod witnesses;
 
 use std::collections::BTreeMap;
 
-use concord_counterexample::discovery::Discovery;
-use concord_counterexample::explanation::Saved;
+use concord_search::counterexample::discovery::Discovery;
+use concord_search::counterexample::explanation::Saved;
 use concord_search::limits::{Clock, Notice};
 use concord_search::model::{Description, Verdict};
 use concord_search::sampling::Sampling;
@@ -123,7 +123,7 @@ pub struct Simulated {
 }
 
 impl Simulated {
-    /// Runs a simulation, and returns its verdicts and coverage; see [`crate::checker::simulate`].
+    /// Runs a simulation, and returns its verdicts and coverage; see [`crate::borrowed::simulate`].
     pub(crate) fn run(plan: &Plan<'_>, model: &Description<'_>) -> Self {
         let findings = plan.simulate(model);
         Simulated {

@@ -1,6 +1,6 @@
 //! One random walk through the states of a model.
 
-use concord_counterexample::path::Path;
+use concord_search::counterexample::path::Path;
 use concord_search::frontier::StateSpace as _;
 use concord_search::limits::Clock;
 use concord_search::model::{Description, State};

@@ -3,10 +3,10 @@
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use concord_counterexample::explanation::Saved;
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::path::Path;
-use concord_counterexample::walk::explain_violation;
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::path::Path;
+use concord_search::counterexample::walk::explain_violation;
 use concord_search::invalid::{catch_mistake, refuse};
 use concord_search::model::{
     Bounds, Checkable, Claim, Description, Kind, Lane, Mark, MarkKind, SearchCode,

@@ -1,6 +1,6 @@
 //! Continues a path under the model's fairness until it is quiet, and checks the liveness properties there.
 
-use concord_counterexample::path::Path;
+use concord_search::counterexample::path::Path;
 use concord_search::limits::Clock;
 use concord_search::model::{Description, State};
 use concord_search::properties::Expectation;

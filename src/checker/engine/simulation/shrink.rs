@@ -2,7 +2,7 @@
 
 use std::iter::successors;
 
-use concord_counterexample::path::Path;
+use concord_search::counterexample::path::Path;
 use concord_search::limits::{Clock, Limits};
 use concord_search::model::{Action, Description, State};
 

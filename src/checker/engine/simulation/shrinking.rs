@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use concord_counterexample::explanation::Saved;
+use concord_search::counterexample::explanation::Saved;
 use concord_search::invalid::{catch_mistake, refuse};
 use concord_search::limits::{Clock, Notice, Observer, Stop};
 use concord_search::model::Description;

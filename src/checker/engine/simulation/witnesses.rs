@@ -1,6 +1,6 @@
 //! Random walks that show that a proof is not vacuous.
 
-use concord_counterexample::path::Path;
+use concord_search::counterexample::path::Path;
 use concord_search::limits::Clock;
 use concord_search::model::{Description, Kind, Verdict};
 use concord_search::omission;

@@ -14,9 +14,10 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use concord_cli::internal::{WRITABLE, cores};
+use concord_goals as goals;
+use concord_goals::{Bound, Comparison, Goal, Verdict, median};
 use serde::Deserialize;
 
-use crate::goals::{self, Bound, Comparison, Goal, Verdict, median};
 use growth::Growth;
 
 /// The name prefix of concord's own benchmark function, with which the other functions in its group are compared.
@@ -278,8 +279,9 @@ fn machine() -> String {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a test may panic")]
 mod tests {
+    use concord_goals::Run;
+
     use super::*;
-    use crate::goals::Run;
 
     fn result(directory: &Path, group: &str, function: &str, median: f64) {
         let latest = directory.join(group).join(function).join("7").join("new");

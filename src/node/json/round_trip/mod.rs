@@ -11,7 +11,7 @@ use std::hash::BuildHasher;
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use concord_checker::checker::catch_panic;
+use concord_search::panics::catch_panic;
 use foldhash::fast::FixedState;
 use foldhash::{HashMap, HashSet};
 use serde::Serialize;

@@ -2,8 +2,8 @@
 
 use concord_adapters::Error as FileError;
 use concord_adapters::catalog::MvccStore;
-use concord_systems::catalog::store::{CommitAt, KeyRange};
-use concord_systems::catalog::{Error, Store};
+use concord_catalog::store::{CommitAt, KeyRange};
+use concord_catalog::{Error, Store};
 use redb::TableDefinition;
 
 use super::CACHE;
@@ -164,7 +164,7 @@ fn a_store_larger_than_its_cache_is_read_and_compacted() {
     let name = |at: u32| bytes::Bytes::from(at.to_be_bytes().to_vec());
     let value = bytes::Bytes::from(vec![7; 1000]);
     for ts in 1..=5 {
-        let batch = |at| concord_systems::catalog::store::Mutation::put(name(at), value.clone());
+        let batch = |at| concord_catalog::store::Mutation::put(name(at), value.clone());
         let batch: Vec<_> = (0..200).map(batch).collect();
         exactly(&mut store, &batch, ts, ts).unwrap();
     }

@@ -4,8 +4,8 @@ use std::thread;
 
 use bytes::Bytes;
 use concord_adapters::catalog::MvccStore;
-use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation};
-use concord_systems::catalog::{Error, Store};
+use concord_catalog::store::{CommitAt, KeyRange, Mutation};
+use concord_catalog::{Error, Store};
 
 use super::CACHE;
 use super::subject::key;

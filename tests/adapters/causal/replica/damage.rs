@@ -5,10 +5,10 @@ use std::fs;
 use common::{seed, soak};
 use concord_adapters::causal::{Directory as _, DurableReplica, Folder, Options, StoreError};
 use concord_adapters::integrity::{Event, OnDamage, VerifyError, verify};
-use concord_systems::causal::Node;
-use concord_systems::causal::replica::journal::{END, Format};
-use concord_systems::causal::replica::{Replica, Store};
-use concord_systems::causal::trace::Look;
+use concord_causal::Node;
+use concord_causal::replica::journal::{END, Format};
+use concord_causal::replica::{Replica, Store};
+use concord_causal::trace::Look;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

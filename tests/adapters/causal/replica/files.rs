@@ -4,8 +4,8 @@ use std::fs;
 
 use bytes::Bytes;
 use concord_adapters::causal::{Directory as _, DurableReplica, Folder, StoreError};
-use concord_systems::causal::replica::{Replica, Store};
-use concord_systems::causal::{Clock, FramedRequest, Node, Settings};
+use concord_causal::replica::{Replica, Store};
+use concord_causal::{Clock, FramedRequest, Node, Settings};
 
 use super::{create, exchange, start};
 use crate::causal::assert_conforms;

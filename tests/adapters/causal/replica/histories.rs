@@ -1,11 +1,11 @@
 //! The clients of replicas on a reordering network see a causally consistent set.
 
 use common::{seed, soak};
-use concord_checker::history::{
+use concord_causal::replica::{Replica, Update};
+use concord_causal::{FramedRequest, Name, Node};
+use concord_logs::history::{
     Causal, Conformance, Eventual, History, Limits, Model, Operation, Outcome, Report,
 };
-use concord_systems::causal::replica::{Replica, Update};
-use concord_systems::causal::{FramedRequest, Name, Node};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;

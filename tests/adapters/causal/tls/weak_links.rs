@@ -10,7 +10,7 @@ use std::time::Duration;
 use common::proxy::Proxy;
 use concord_adapters::causal::{Config, Node, Options};
 use concord_adapters::integrity::OnDamage;
-use concord_systems::causal::{FramedRequest, Group, Name, Settings};
+use concord_causal::{FramedRequest, Group, Name, Settings};
 
 use super::{Bench, Running, create, start, wait_until};
 

@@ -8,9 +8,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use common::soak;
+use concord_causal as causal;
+use concord_causal::replica::{Replica, Store, Update};
+use concord_causal::{FramedRequest, Group, Name, Settings};
 use concord_node::{Context, Node, Nodes};
-use concord_systems::causal::replica::{Replica, Store, Update};
-use concord_systems::causal::{self, FramedRequest, Group, Name, Settings};
 use data_encoding::BASE64;
 
 use super::Topology::{self, Line, Mesh, Ring};

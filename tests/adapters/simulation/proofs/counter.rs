@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use common::soak;
+use concord_counter::transfer::{Config, Message, Origin, Reply};
+use concord_counter::{Direction, Generation};
 use concord_node::{Context, Node, Nodes};
-use concord_systems::counter::transfer::{Config, Message, Origin, Reply};
-use concord_systems::counter::{Direction, Generation};
 use serde::{Deserialize, Serialize};
 
 use super::Topology::{self, Line, Mesh, Ring};

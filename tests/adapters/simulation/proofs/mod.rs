@@ -9,8 +9,9 @@ mod counter;
 use std::time::Duration;
 
 use common::soak;
-use concord_checker::{Check, Checked, Verdict};
+use concord_checker::{Check, Checked};
 use concord_node::{Method, Model, Node, Nodes, Scenario};
+use concord_search::model::Verdict;
 
 /// The pairs of nodes that exchange messages.
 #[derive(Clone, Copy, Debug)]

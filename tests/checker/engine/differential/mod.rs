@@ -6,10 +6,14 @@ mod reference;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use concord_checker::check::{Check, Searchable};
-use concord_checker::checker::{Limits, RerunVerdict, SearchError, Verdict, Walks};
+use concord_checker::Check;
 use concord_checker::cluster::{ClientProgram, ClusterBounds, Outbox, Replica, replicas};
+use concord_checker::engine::Walks;
 use concord_checker::registry::{Budget, Subject as _};
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::error::SearchError;
+use concord_search::limits::Limits;
+use concord_search::model::{Searchable, Verdict};
 use serde::{Deserialize, Serialize};
 
 use super::soundness::{OUTSIDE, Point, at, go, locally, plane, shared};
@@ -165,7 +169,7 @@ impl<M: Searchable<Action: Send>> Case<'_, M> {
     /// Checks that random walks report only real violations. They may miss some.
     fn compare_walks(&self, safety: &[(&str, Option<usize>)], live: Verdict) {
         let (named, walks) = (
-            concord_checker::model("m", self.check(true)),
+            concord_checker::registry::model("m", self.check(true)),
             Walks::new(self.seed, 8, 20),
         );
         let walked = named.simulate(None, Budget::Quick, walks, &Limits::default(), &());

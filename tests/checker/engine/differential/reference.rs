@@ -1,8 +1,8 @@
 //! A brute-force checker that uses only `==` on states and actions, and shares no code with the search.
 
-use concord_checker::checker::Verdict;
 use concord_checker::petgraph::algo::kosaraju_scc;
 use concord_checker::petgraph::graph::DiGraph;
+use concord_search::model::Verdict;
 use stateright::Model;
 
 /// The complete state graph of a model, computed by brute force.

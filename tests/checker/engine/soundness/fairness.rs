@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use concord_checker::checker::Verdict;
+use concord_search::model::Verdict;
 
 use super::*;
 

@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use concord_checker::checker::{Comparison, Verdict};
-use concord_checker::conformance::{Conformance, Log};
 use concord_checker::registry::{Budget, Subject as _};
+use concord_logs::conformance::{Conformance, Log};
+use concord_search::assurance::Comparison;
+use concord_search::model::Verdict;
 use stateright::actor::{Actor, ActorModel, Id, Out, model_timeout};
 
 use super::*;
@@ -349,7 +350,8 @@ fn logs_and_drawings_distinguish_colliding_states() {
         );
     }
     assert_eq!(specification.covered_by(&[]).unwrap().kinds.missed.len(), 2);
-    let picture = concord_checker::model("door", model).picture(None, Budget::Quick, 9, false);
+    let picture =
+        concord_checker::registry::model("door", model).picture(None, Budget::Quick, 9, false);
     assert_says(picture.to_mermaid(), "Close");
 }
 
@@ -383,7 +385,7 @@ fn checkpoints_and_peers_of_another_model_are_refused() {
         let folder = tempfile::tempdir().unwrap();
         let disk = Disk::checkpoint(folder.path());
         let run = |n| {
-            concord_checker::model("one", build(n)).check_on_disk(
+            concord_checker::registry::model("one", build(n)).check_on_disk(
                 None,
                 Budget::Quick,
                 &Default::default(),

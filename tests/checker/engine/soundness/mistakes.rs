@@ -1,7 +1,9 @@
 //! Tests that wrong symmetries, vacuous checks and other modelling mistakes get an error or an omission.
 
-use concord_checker::checker::{Bounds, Checkable, Claim, Judgement, Limits, Walks};
+use concord_checker::engine::{Judgement, Walks};
 use concord_checker::registry::{Budget, Subject as _};
+use concord_search::limits::Limits;
+use concord_search::model::{Bounds, Checkable, Claim};
 
 use super::*;
 
@@ -69,7 +71,7 @@ fn model_without_an_initial_state_is_refused() {
     for initial in [vec![], vec![at(OUTSIDE)]] {
         let model = Plane { initial, ..grid(1) };
         assert_refused(&|| Check::new(model.clone()), "no initial state");
-        let walked = concord_checker::model("m", model).simulate(
+        let walked = concord_checker::registry::model("m", model).simulate(
             None,
             Budget::Quick,
             Walks::new(1, 1, 1),
@@ -91,7 +93,7 @@ fn duplicate_and_unknown_names_are_refused() {
         "two properties are named `p`",
     );
     assert_refused(&|| check().only("q"), "no property `q`");
-    let named = concord_checker::model("m", check()).variant("bug", &["p", "q"], check());
+    let named = concord_checker::registry::model("m", check()).variant("bug", &["p", "q"], check());
     let run = named
         .check(Some("bug"), Budget::Quick, &Limits::default(), &())
         .run;
@@ -216,7 +218,7 @@ fn random_walks_need_a_declared_kind_only_for_an_enabled_action() {
 
     for (reset_at, failure) in [(9, "small"), (3, "reset, which is not declared")] {
         let (walks, limits) = (Walks::new(1, 4, 9), Limits::default());
-        let named = concord_checker::model("m", Check::declared(Count(reset_at)));
+        let named = concord_checker::registry::model("m", Check::declared(Count(reset_at)));
         let walked = named.simulate(None, Budget::Quick, walks, &limits, &());
         assert_says(walked.unwrap().outcome.run.failures().concat(), failure);
     }

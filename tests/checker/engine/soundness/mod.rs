@@ -10,8 +10,11 @@ use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use concord_checker::check::{Check, Checked, Searchable};
-use concord_checker::checker::{Disk, Process, SearchError};
+use concord_checker::{Check, Checked};
+use concord_distributed::Process;
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::model::Searchable;
 use stateright::Model;
 
 use crate::fixtures::together;

@@ -1,7 +1,10 @@
 //! Tests of deadlocks, action properties, refinement, and stopping at the first violation.
 
-use concord_checker::checker::{Limits, RerunVerdict, Verdict, Walks};
+use concord_checker::engine::Walks;
 use concord_checker::registry::{Budget, Subject as _};
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::limits::Limits;
+use concord_search::model::Verdict;
 
 use super::*;
 
@@ -9,7 +12,7 @@ use super::*;
 #[track_caller]
 fn assert_violated(check: &(dyn Fn() -> Check<Plane> + Sync), name: &str, steps: usize) {
     let walks = Walks::new(1, 50, 20);
-    let walked = concord_checker::model("m", check()).simulate(
+    let walked = concord_checker::registry::model("m", check()).simulate(
         None,
         Budget::Quick,
         walks,
@@ -27,7 +30,7 @@ fn assert_violated(check: &(dyn Fn() -> Check<Plane> + Sync), name: &str, steps:
         assert_eq!(check().rerun(&found).verdict, RerunVerdict::Confirmed);
         if found.steps.pop().is_some() {
             // `rerun` would go on to seek a deadlock by other steps.
-            let replay = concord_checker::model("m", check()).reproduce(&found, None);
+            let replay = concord_checker::registry::model("m", check()).reproduce(&found, None);
             assert_eq!(replay.verdict(), RerunVerdict::NotReproduced);
         }
     }

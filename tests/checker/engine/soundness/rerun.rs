@@ -1,7 +1,8 @@
 //! Tests that replay reports a counterexample as fixed only if the bug is gone.
 
-use concord_checker::checker::{Reproduction, RerunVerdict, States, tell};
 use concord_checker::registry::Subject as _;
+use concord_search::counterexample::rerun::{Reproduction, RerunVerdict};
+use concord_search::counterexample::text::{States, tell};
 
 use super::*;
 
@@ -24,7 +25,7 @@ fn rerun(changed: Check<Plane>) -> (Reproduction, String) {
     let checked = account(0, &[(TAKE, -1)]).run();
     let (found, named) = (
         checked.counterexample("covered").unwrap(),
-        concord_checker::model("m", changed),
+        concord_checker::registry::model("m", changed),
     );
     let lines = tell(found, named.explain(found).as_ref(), States::None);
     (named.reproduce(found, None), lines[0].to_string())

@@ -5,7 +5,7 @@ mod patterns;
 mod random;
 mod store;
 
-use concord_checker::history::*;
+use concord_logs::history::*;
 use fuzzer::soak;
 use serde_json::Value;
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use concord_checker::checker::Proof;
 use concord_node::Method;
 use concord_node::internal::{Defect, NOT_INDUCTIVE, with_defect};
+use concord_search::proof::Proof;
 use fuzzer::{full, seed, soak};
 
 use super::is_violated;

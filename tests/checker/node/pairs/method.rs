@@ -3,9 +3,11 @@
 use std::thread;
 use std::time::Duration;
 
-use concord_checker::history::Model as DataType;
-use concord_checker::{Checked, Verdict, model};
+use concord_checker::Checked;
+use concord_checker::registry::model;
+use concord_logs::history::Model as DataType;
 use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
+use concord_search::model::Verdict;
 use serde_json::{Value, json};
 
 use crate::command;

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use common::cases;
-use concord_systems::catalog::Level;
-use concord_systems::catalog::codec::{decode_delta, encode_delta, encode_route};
-use concord_systems::catalog::delta::{Change, ChangeKind, Delta};
-use concord_systems::catalog::{Route, RouteState};
+use concord_catalog::codec::{decode_delta, encode_delta, encode_route};
+use concord_catalog::delta::{Change, ChangeKind, Delta};
+use concord_catalog::{Level, Route, RouteState};
 use proptest::prelude::*;
 
 use super::{LEVELS, codes, delta, peer, ranging, route, sample, settings, unchecked, unhex};

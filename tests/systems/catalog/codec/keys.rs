@@ -1,6 +1,6 @@
 //! Tests the catalog's reserved keys.
 
-use concord_systems::catalog::keys;
+use concord_catalog::keys;
 use quickcheck::quickcheck;
 
 use super::unhex;

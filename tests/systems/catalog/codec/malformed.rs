@@ -1,8 +1,8 @@
 //! Tests the error and position that are reported for malformed records.
 
-use concord_systems::catalog::Level;
-use concord_systems::catalog::codec::{decode_delta, decode_route, encode_delta, encode_route};
-use concord_systems::catalog::delta::{Change, Delta};
+use concord_catalog::Level;
+use concord_catalog::codec::{decode_delta, decode_route, encode_delta, encode_route};
+use concord_catalog::delta::{Change, Delta};
 
 use super::{sample, settings};
 

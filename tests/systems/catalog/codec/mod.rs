@@ -10,8 +10,8 @@ mod sample;
 mod tables;
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::{Error, Level, Route, RouteState, Settings};
+use concord_catalog::delta::{Change, Delta};
+use concord_catalog::{Error, Level, Route, RouteState, Settings};
 use data_encoding::HEXLOWER;
 use proptest::prelude::*;
 

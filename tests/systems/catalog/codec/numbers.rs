@@ -1,7 +1,7 @@
 //! Version, next-id and floor records.
 
-use concord_systems::catalog::Error;
-use concord_systems::catalog::codec::{
+use concord_catalog::Error;
+use concord_catalog::codec::{
     decode_delta_floor, decode_next_route_id, decode_version, encode_number,
 };
 use quickcheck::quickcheck;

@@ -1,9 +1,8 @@
 //! A simple reference decoder that follows the offsets of spec 3.2, 13.1 and 13.2 and the rules of spec 4.
 
 use bytes::Bytes;
-use concord_systems::catalog::Level;
-use concord_systems::catalog::Route;
-use concord_systems::catalog::delta::{Change, ChangeKind, Delta};
+use concord_catalog::delta::{Change, ChangeKind, Delta};
+use concord_catalog::{Level, Route};
 
 use crate::unless_zero;
 

@@ -1,9 +1,8 @@
 //! Route records of both levels.
 
 use common::cases;
-use concord_systems::catalog::Level;
-use concord_systems::catalog::codec::{decode_route, encode_route};
-use concord_systems::catalog::{Route, RouteState};
+use concord_catalog::codec::{decode_route, encode_route};
+use concord_catalog::{Level, Route, RouteState};
 use proptest::prelude::*;
 
 use super::{LEVELS, codes, key, peer, ranging, route, sample, settings, unchecked, unhex};

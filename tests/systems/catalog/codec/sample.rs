@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use concord_systems::catalog::Level;
-use concord_systems::catalog::codec::{
+use concord_catalog::codec::{
     decode_next_route_id, decode_route, decode_version, encode_number, encode_route,
 };
-use concord_systems::catalog::{Route, keys};
+use concord_catalog::{Level, Route, keys};
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 

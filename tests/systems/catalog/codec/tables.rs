@@ -3,9 +3,8 @@
 use std::cmp::Ordering;
 
 use common::cases;
-use concord_systems::catalog::Level;
-use concord_systems::catalog::route::{catalog_order, floor, normalise, overlap, validate_each};
-use concord_systems::catalog::{Error, Route};
+use concord_catalog::route::{catalog_order, floor, normalise, overlap, validate_each};
+use concord_catalog::{Error, Level, Route};
 use proptest::prelude::*;
 
 use super::{codes, peer, ranging, route, unchecked};

@@ -1,7 +1,7 @@
 //! Bootstrap (spec 9).
 
-use concord_systems::catalog::durable::{Bootstrapping, Snapshot, Step};
-use concord_systems::catalog::{Engine, EngineOptions, Error, keys};
+use concord_catalog::durable::{Bootstrapping, Snapshot, Step};
+use concord_catalog::{Engine, EngineOptions, Error, keys};
 
 use super::world::{A, B, LEVEL_1, World, references, routes, text};
 use crate::splitting_at;

@@ -1,11 +1,11 @@
 //! Tests that a crash between any two steps leaves a readable catalog (spec 12).
 
-use concord_systems::catalog::durable::snapshot;
-use concord_systems::catalog::machine::{Input, Output, State, StoreCall};
-use concord_systems::catalog::store::Memory;
-use concord_systems::catalog::task::{Call, Returned};
-use concord_systems::catalog::{Error, Route, Settings, Store, Task};
-use concord_systems::machine::Machine as _;
+use concord_base::machine::Machine as _;
+use concord_catalog::durable::snapshot;
+use concord_catalog::machine::{Input, Output, State, StoreCall};
+use concord_catalog::store::Memory;
+use concord_catalog::task::{Call, Returned};
+use concord_catalog::{Error, Route, Settings, Store, Task};
 
 use super::world::{LEVEL_1, references, routes, stats, text};
 

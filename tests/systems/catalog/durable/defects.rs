@@ -1,7 +1,7 @@
 //! Runs the races of upstream's defects (spec 14.1, 14.3). `traces/defects.rs` has the other scenarios.
 
-use concord_systems::catalog::durable::Reading;
-use concord_systems::catalog::{Admission, Level, Settings};
+use concord_catalog::durable::Reading;
+use concord_catalog::{Admission, Level, Settings};
 
 use super::world::{A, LEVEL_1, World, code, stats, text};
 

@@ -1,13 +1,13 @@
 //! The delta log (spec 13.3, 13.4).
 
 use common::cases;
-use concord_systems::catalog::codec::{decode_delta, encode_delta, encode_number};
-use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::durable::{
+use concord_catalog::codec::{decode_delta, encode_delta, encode_number};
+use concord_catalog::delta::{Change, Delta};
+use concord_catalog::durable::{
     Changes, changes_since, delta_floor, delta_mutations, next_route_id,
 };
-use concord_systems::catalog::limits::{DELTA_WINDOW, MOST_DELETED};
-use concord_systems::catalog::{Engine, EngineOptions, Error, Level, Route, Store, keys};
+use concord_catalog::limits::{DELTA_WINDOW, MOST_DELETED};
+use concord_catalog::{Engine, EngineOptions, Error, Level, Route, Store, keys};
 use proptest::prelude::*;
 use proptest::sample::Index;
 

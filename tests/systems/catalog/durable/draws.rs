@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use concord_systems::catalog::Route;
+use concord_catalog::Route;
 use proptest::prelude::*;
 use proptest::sample::Index;
 

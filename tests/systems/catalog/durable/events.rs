@@ -1,10 +1,10 @@
 //! Generates random inputs for a store with two nodes, each of which runs two operations concurrently.
 
 use bytes::Bytes;
-use concord_systems::catalog::durable::{next_route_id, snapshot};
-use concord_systems::catalog::machine::{Input, State, StoreCall};
-use concord_systems::catalog::task::Call;
-use concord_systems::catalog::{Route, Store};
+use concord_catalog::durable::{next_route_id, snapshot};
+use concord_catalog::machine::{Input, State, StoreCall};
+use concord_catalog::task::Call;
+use concord_catalog::{Route, Store};
 use proptest::prelude::*;
 use proptest::sample::Index;
 

@@ -2,8 +2,8 @@
 
 use std::cell::Cell;
 
-use concord_systems::catalog::task::{Call, Returned};
-use concord_systems::catalog::{Error, Level, Settings, Task};
+use concord_catalog::task::{Call, Returned};
+use concord_catalog::{Error, Level, Settings, Task};
 
 use super::watched::{Watch, Watched};
 use super::world::{A, World, routes};

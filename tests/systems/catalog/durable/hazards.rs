@@ -1,8 +1,8 @@
 //! Tests the upstream hazards that revision 2 keeps (spec 14.2). H17 cannot be shown with one store.
 
-use concord_systems::catalog::codec::encode_route;
-use concord_systems::catalog::durable::next_route_id;
-use concord_systems::catalog::{Engine, Error, RouteState, Store, keys};
+use concord_catalog::codec::encode_route;
+use concord_catalog::durable::next_route_id;
+use concord_catalog::{Engine, Error, RouteState, Store, keys};
 
 use super::world::{A, B, LEVEL_1, LEVEL_2, World, code, routes};
 use crate::{splitting_at, with_default_route};

@@ -1,11 +1,11 @@
 //! Reads (spec 6.1).
 
 use bytes::Bytes;
-use concord_systems::catalog::codec::{encode_number, encode_route};
-use concord_systems::catalog::durable::{
+use concord_catalog::codec::{encode_number, encode_route};
+use concord_catalog::durable::{
     next_route_id, next_route_id_at, routes_at, snapshot_at, version, version_at,
 };
-use concord_systems::catalog::{Admission, Error, Level, Route, Settings, Store, keys};
+use concord_catalog::{Admission, Error, Level, Route, Settings, Store, keys};
 
 use super::world::{LEVEL_1, LEVEL_2, MAX, World, code, references, routes, text};
 

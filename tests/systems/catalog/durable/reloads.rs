@@ -2,10 +2,10 @@
 
 use std::cell::Cell;
 
-use concord_systems::catalog::durable::{Follower, Step, Syncing};
-use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::store::Memory;
-use concord_systems::catalog::{Engine, EngineOptions, Level, Settings, Store, keys};
+use concord_catalog::durable::{Follower, Step, Syncing};
+use concord_catalog::shell::SharedEngine;
+use concord_catalog::store::Memory;
+use concord_catalog::{Engine, EngineOptions, Level, Settings, Store, keys};
 
 use super::watched::{Watch, Watched};
 use super::world::{A, B, LEVEL_1, LEVEL_2, World, code};

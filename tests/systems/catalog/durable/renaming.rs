@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::catalog::durable::{Saved, Snapshot, Split, snapshot};
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::machine::{Input, Output, State, StoreCall};
-use concord_systems::catalog::task::{Call, Returned};
-use concord_systems::catalog::{Error, Route};
-use concord_systems::machine::Machine as _;
+use concord_base::machine::Machine as _;
+use concord_catalog::durable::{Saved, Snapshot, Split, snapshot};
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::machine::{Input, Output, State, StoreCall};
+use concord_catalog::task::{Call, Returned};
+use concord_catalog::{Error, Route};
 use proptest::prelude::*;
 
 use super::events::{Event, wild_events};

@@ -1,9 +1,9 @@
 //! Saves (spec 6.2).
 
 use bytes::Bytes;
-use concord_systems::catalog::codec::encode_number;
-use concord_systems::catalog::durable::snapshot_at;
-use concord_systems::catalog::{Admission, Error, Level, SavePlan, Settings, Store, keys};
+use concord_catalog::codec::encode_number;
+use concord_catalog::durable::snapshot_at;
+use concord_catalog::{Admission, Error, Level, SavePlan, Settings, Store, keys};
 
 use super::world::{LEVEL_1, LEVEL_2, MAX, World, code, outline, references, text};
 

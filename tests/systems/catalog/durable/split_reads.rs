@@ -3,8 +3,8 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use concord_systems::catalog::task::Call;
-use concord_systems::catalog::{Engine, EngineOptions, Level, Route, Settings, Store, Task};
+use concord_catalog::task::Call;
+use concord_catalog::{Engine, EngineOptions, Level, Route, Settings, Store, Task};
 
 use super::watched::{Watch, Watched};
 

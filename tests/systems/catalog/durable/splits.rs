@@ -1,9 +1,9 @@
 //! Durable splits (spec 7, 13.8).
 
 use common::cases;
-use concord_systems::catalog::codec::{decode_delta, encode_number};
-use concord_systems::catalog::delta::Change;
-use concord_systems::catalog::{Error, Route, RouteState, Settings, Store, keys};
+use concord_catalog::codec::{decode_delta, encode_number};
+use concord_catalog::delta::Change;
+use concord_catalog::{Error, Route, RouteState, Settings, Store, keys};
 use proptest::prelude::*;
 use proptest::sample::Index;
 

@@ -1,10 +1,10 @@
 //! Syncs of a watcher (spec 10, 13.5).
 
-use concord_systems::catalog::codec::encode_delta;
-use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::durable::{Step, Syncing};
-use concord_systems::catalog::limits::DEFAULT_BATCH;
-use concord_systems::catalog::{Engine, Error, keys};
+use concord_catalog::codec::encode_delta;
+use concord_catalog::delta::{Change, Delta};
+use concord_catalog::durable::{Step, Syncing};
+use concord_catalog::limits::DEFAULT_BATCH;
+use concord_catalog::{Engine, Error, keys};
 
 use super::world::{A, B, LEVEL_1, LEVEL_2, World, references, routes};
 use crate::with_default_route;

@@ -1,9 +1,9 @@
 //! A store wrapper that observes the requests made to it.
 
 use bytes::Bytes;
-use concord_systems::catalog::store::summary::{TableId, TableInfo};
-use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation, Pair};
-use concord_systems::catalog::{Error, Level, Store};
+use concord_catalog::store::summary::{TableId, TableInfo};
+use concord_catalog::store::{CommitAt, KeyRange, Mutation, Pair};
+use concord_catalog::{Error, Level, Store};
 
 /// An observer that is notified before each store call.
 pub(super) trait Watch {

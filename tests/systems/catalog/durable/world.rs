@@ -1,13 +1,13 @@
 //! A test fixture with one store, a few engines, and a text notation for tables.
 
 use bytes::Bytes;
-use concord_systems::catalog::codec::{encode_number, encode_route};
-use concord_systems::catalog::durable::{
+use concord_catalog::codec::{encode_number, encode_route};
+use concord_catalog::durable::{
     Bootstrapping, SavePlan, Saved, Snapshot, Split, SplitPlan, Syncing, snapshot,
 };
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::store::{Memory, Mutation, Op};
-use concord_systems::catalog::{Admission, Engine, Error, Level, Route, Settings, Store, keys};
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::store::{Memory, Mutation, Op};
+use concord_catalog::{Admission, Engine, Error, Level, Route, Settings, Store, keys};
 
 use crate::unless_zero;
 use crate::with_default_route;

@@ -1,8 +1,8 @@
 //! Tests applying deltas to the engine (spec 13.5).
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::{Engine, Level, Settings};
+use concord_catalog::delta::{Change, Delta};
+use concord_catalog::{Engine, Level, Settings};
 
 use super::{code, delta, empty, key, register, stats, table};
 use crate::with_default_route;

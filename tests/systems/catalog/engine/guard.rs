@@ -1,6 +1,6 @@
 //! The commit guard (spec 13.7).
 
-use concord_systems::catalog::{Engine, Level, Settings};
+use concord_catalog::{Engine, Level, Settings};
 
 use super::{code, delta, empty, key, table};
 use crate::with_default_route;

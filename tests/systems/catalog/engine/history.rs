@@ -1,6 +1,6 @@
 //! The history ring (spec 13.6).
 
-use concord_systems::catalog::{Engine, Level, Settings};
+use concord_catalog::{Engine, Level, Settings};
 
 use super::{delta, empty, listed, register, stats, table};
 use crate::with_default_route;

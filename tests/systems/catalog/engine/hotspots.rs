@@ -2,8 +2,8 @@
 
 use std::num::NonZeroU64;
 
-use concord_systems::catalog::engine::Access;
-use concord_systems::catalog::{Engine, EngineOptions, Level, Settings};
+use concord_catalog::engine::Access;
+use concord_catalog::{Engine, EngineOptions, Level, Settings};
 
 use super::{counting, register, stats, table};
 

@@ -4,8 +4,8 @@ use std::num::NonZeroU64;
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::{Engine, EngineOptions, Level, Settings};
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::{Engine, EngineOptions, Level, Settings};
 use proptest::prelude::*;
 
 use super::{empty, key, listed, owner, register, stats, table};

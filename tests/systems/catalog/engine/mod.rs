@@ -13,9 +13,9 @@ mod snapshots;
 mod updates;
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::{Engine, EngineOptions, Error, Level, Route, Settings};
+use concord_catalog::delta::{Change, Delta};
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::{Engine, EngineOptions, Error, Level, Route, Settings};
 
 use crate::splitting_at;
 

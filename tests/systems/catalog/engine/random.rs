@@ -1,7 +1,7 @@
 //! Tests the laws of hotspot splits on random tables and accesses.
 
 use common::cases;
-use concord_systems::catalog::{Engine, Level, Route, Settings};
+use concord_catalog::{Engine, Level, Route, Settings};
 use proptest::prelude::*;
 
 use crate::splitting_at;

@@ -1,6 +1,6 @@
 //! Tests the checks of applying a snapshot, and their order.
 
-use concord_systems::catalog::Level;
+use concord_catalog::Level;
 
 use super::{code, counting, empty, register, stats, table};
 

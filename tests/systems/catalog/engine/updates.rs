@@ -1,6 +1,6 @@
 //! Tests that the operation "update route" changes only its range (spec 14.4).
 
-use concord_systems::catalog::{Level, Route, RouteTable};
+use concord_catalog::{Level, Route, RouteTable};
 
 use super::{code, delta, empty, key, register, stats, table};
 

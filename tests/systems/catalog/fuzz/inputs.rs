@@ -1,8 +1,7 @@
 //! Valid encodings for each decoder.
 
-use concord_systems::catalog::Level;
-use concord_systems::catalog::codec::{encode_delta, encode_number, encode_route};
-use concord_systems::catalog::keys;
+use concord_catalog::codec::{encode_delta, encode_number, encode_route};
+use concord_catalog::{Level, keys};
 use proptest::prelude::*;
 
 use super::super::codec::{delta, number, route, settings};

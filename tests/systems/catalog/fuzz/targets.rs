@@ -4,14 +4,13 @@ use std::io::Cursor;
 
 use bytes::Bytes;
 use common::decoders::{Outcome, Target};
-use concord_systems::catalog::Level;
-use concord_systems::catalog::codec::{
+use concord_catalog::codec::{
     decode_delta, decode_delta_floor, decode_next_route_id, decode_route, decode_version,
     encode_delta, encode_number, encode_route,
 };
-use concord_systems::catalog::replay::replay;
-use concord_systems::catalog::{Error, Route, keys};
-use concord_systems::replay::Outcome as Verdict;
+use concord_catalog::replay::replay;
+use concord_catalog::{Error, Level, Route, keys};
+use concord_trace::Outcome as Verdict;
 
 use super::super::codec::{peer, settings};
 

@@ -6,7 +6,7 @@ use std::ops::{Bound, RangeBounds as _};
 
 use bytes::Bytes;
 use common::{assert_distinct, assert_round_trip, cases, check_law, seed, sized};
-use concord_systems::catalog::{Error, Route, RouteState, RouteTable, TableError};
+use concord_catalog::{Error, Route, RouteState, RouteTable, TableError};
 use proptest::prelude::*;
 use rand::SeedableRng as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use common::formats::{Format, assert_loads_as};
 use common::{assert_refused, assert_round_trip, cases};
-use concord_systems::catalog::{Route, RouteState, RouteTable};
+use concord_catalog::{Route, RouteState, RouteTable};
 use fuzzer::Fuzzer;
 use proptest::prelude::*;
 use serde::Serialize;

@@ -7,8 +7,8 @@ mod threads;
 use std::num::NonZeroU64;
 
 use bytes::Bytes;
-use concord_systems::catalog::shell::{Found, SharedEngine};
-use concord_systems::catalog::{EngineOptions, Error, Level, Route, RouteState, Settings};
+use concord_catalog::shell::{Found, SharedEngine};
+use concord_catalog::{EngineOptions, Error, Level, Route, RouteState, Settings};
 
 /// Returns an empty level 1 engine.
 fn engine(threshold: u64, stripes: usize) -> SharedEngine {
@@ -242,7 +242,7 @@ fn shell_types_have_the_documented_send_and_sync_bounds() {
     fn shared<T: Send + Sync + Clone>() {}
     fn sent<T: Send>() {}
     shared::<SharedEngine>();
-    sent::<concord_systems::catalog::shell::Accessor>();
+    sent::<concord_catalog::shell::Accessor>();
     sent::<Found>();
-    sent::<concord_systems::catalog::shell::Reader>();
+    sent::<concord_catalog::shell::Reader>();
 }

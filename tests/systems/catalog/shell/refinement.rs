@@ -4,9 +4,9 @@ use std::num::NonZeroU64;
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::shell::{Accessor, SharedEngine};
-use concord_systems::catalog::{Engine, EngineOptions, Level, Route, Settings};
+use concord_catalog::delta::{Change, Delta};
+use concord_catalog::shell::{Accessor, SharedEngine};
+use concord_catalog::{Engine, EngineOptions, Level, Route, Settings};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
 

@@ -6,8 +6,8 @@ use std::thread;
 
 use bytes::Bytes;
 use common::soak;
-use concord_systems::catalog::Route;
-use concord_systems::catalog::shell::SharedEngine;
+use concord_catalog::Route;
+use concord_catalog::shell::SharedEngine;
 
 use super::{engine, loads, route, starts};
 

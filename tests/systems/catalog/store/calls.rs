@@ -7,8 +7,8 @@ mod oracle;
 use std::fmt::Debug;
 
 use bytes::Bytes;
-use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation, Op};
-use concord_systems::catalog::{Error, Store};
+use concord_catalog::store::{CommitAt, KeyRange, Mutation, Op};
+use concord_catalog::{Error, Store};
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;

@@ -1,7 +1,7 @@
 //! The rules of spec 5, which every store must follow.
 
-use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation, Op};
-use concord_systems::catalog::{Error, Store};
+use concord_catalog::store::{CommitAt, KeyRange, Mutation, Op};
+use concord_catalog::{Error, Store};
 
 use super::subject::{all, delete, exactly, key, picture, put, scan, unknown};
 

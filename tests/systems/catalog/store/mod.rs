@@ -6,7 +6,7 @@ mod facts;
 mod sequences;
 mod subject;
 
-use concord_systems::catalog::store::{KeyRange, Memory};
+use concord_catalog::store::{KeyRange, Memory};
 
 use subject::Subject;
 

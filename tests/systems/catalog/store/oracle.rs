@@ -1,7 +1,7 @@
 //! A reference store (spec 5) that answers each query by scanning a flat list of writes.
 
 use bytes::Bytes;
-use concord_systems::catalog::store::{CommitAt, Mutation, Op, Pair};
+use concord_catalog::store::{CommitAt, Mutation, Op, Pair};
 
 /// A reference store: the writes that were not replaced or compacted, the last commit timestamp and the minimum
 /// retained timestamp. Errors are the codes of spec 15.8.

@@ -1,8 +1,8 @@
 //! The interface of a store under test, and a short notation for its requests.
 
 use bytes::Bytes;
-use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation, Op};
-use concord_systems::catalog::{Error, Store};
+use concord_catalog::store::{CommitAt, KeyRange, Mutation, Op};
+use concord_catalog::{Error, Store};
 
 /// A store under test.
 pub(super) trait Subject {
@@ -46,9 +46,8 @@ pub(super) fn scan(
     let range = KeyRange::new(start.as_bytes(), end.map(str::as_bytes));
     let pairs = store.scan_at(range, usize::MAX, ts)?;
     let text = |bytes: &Bytes| String::from_utf8_lossy(bytes).into_owned();
-    let pair = |pair: &concord_systems::catalog::store::Pair| {
-        format!("{}={}", text(&pair.key), text(&pair.value))
-    };
+    let pair =
+        |pair: &concord_catalog::store::Pair| format!("{}={}", text(&pair.key), text(&pair.value));
     Ok(pairs.iter().map(pair).collect())
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use concord_systems::catalog::Error;
+use concord_catalog::Error;
 
 use super::scenario::{ONE, TWO};
 

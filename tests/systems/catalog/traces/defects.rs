@@ -1,6 +1,6 @@
 //! Tests the correct behavior for each upstream defect (spec 14.1), and where a trace of upstream diverges from it.
 
-use concord_systems::catalog::keys;
+use concord_catalog::keys;
 
 use super::hex;
 use super::scenario::{Config, ONE, TWO, record, route};

@@ -10,8 +10,8 @@
 //! - ` ?? `: precedes the result that upstream recorded instead.
 
 use bytes::Bytes;
-use concord_systems::catalog::codec::{encode_number, encode_route};
-use concord_systems::catalog::{Level, Route, Settings, keys};
+use concord_catalog::codec::{encode_number, encode_route};
+use concord_catalog::{Level, Route, Settings, keys};
 use serde_json::{Value, json};
 
 use super::{hex, notation, run, verdict};

@@ -1,7 +1,7 @@
 //! Tests Base64 against the definition in spec 3.3.
 
 use common::{cases, full, sized};
-use concord_systems::causal::replay::base64::{decode, encode, encoded_len};
+use concord_causal::replay::base64::{decode, encode, encoded_len};
 use proptest::prelude::*;
 
 /// Decodes Base64 bit by bit, as spec 3.3 defines it.

@@ -1,7 +1,7 @@
 //! Tests the data format of a connection (spec 3.2).
 
 use common::cases;
-use concord_systems::causal::replay::text::{PING, connection_of, line_of};
+use concord_causal::replay::text::{PING, connection_of, line_of};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -1,6 +1,6 @@
 //! Tests each error code, and which one is reported if an input has two errors.
 
-use concord_systems::causal::replay::text::{
+use concord_causal::replay::text::{
     Action, Error, Line, Operation, Place, check_payload, format_message, parse_message, parse_op,
 };
 

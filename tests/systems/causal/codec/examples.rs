@@ -1,6 +1,6 @@
 //! Tests worked examples: those of spec 11.4, those of the sample, and one of each message form.
 
-use concord_systems::causal::replay::text::{
+use concord_causal::replay::text::{
     Action, Line, Operation, format_message, parse_message, parse_op,
 };
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use common::cases;
-use concord_systems::causal::Name;
-use concord_systems::causal::replay::text::Error;
-use concord_systems::causal::replay::{Profile, areas, clock_file, orset_file};
+use concord_causal::Name;
+use concord_causal::replay::text::Error;
+use concord_causal::replay::{Profile, areas, clock_file, orset_file};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 

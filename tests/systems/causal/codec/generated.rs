@@ -1,10 +1,10 @@
 //! Generates random messages and operations, including spellings that the formatter never produces.
 
 use bytes::Bytes;
-use concord_systems::causal::Name;
-use concord_systems::causal::orset::Pair;
-use concord_systems::causal::replay::base64;
-use concord_systems::causal::replay::text::{Action, Line, Operation, Triple};
+use concord_causal::Name;
+use concord_causal::orset::Pair;
+use concord_causal::replay::base64;
+use concord_causal::replay::text::{Action, Line, Operation, Triple};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};

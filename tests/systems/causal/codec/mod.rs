@@ -9,9 +9,9 @@ mod generated;
 mod round_trips;
 
 use bytes::Bytes;
-use concord_systems::causal::Name;
-use concord_systems::causal::orset::Pair;
-use concord_systems::causal::replay::text::{Action, Operation, Triple};
+use concord_causal::Name;
+use concord_causal::orset::Pair;
+use concord_causal::replay::text::{Action, Operation, Triple};
 
 const WORDS: [&str; 7] = [
     "create", "delete", "append", "expunge", "store", "rename", "copy",

@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::causal::replay::text::{
+use concord_causal::replay::text::{
     Line, Operation, format_message, format_message_unchecked, line_of, parse_message, parse_op,
 };
-use concord_systems::causal::replay::{Profile, areas, base64, clock_file, orset_file};
+use concord_causal::replay::{Profile, areas, base64, clock_file, orset_file};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -119,7 +119,7 @@ proptest! {
     }
 }
 
-fn formatted(result: Result<Bytes, concord_systems::causal::replay::text::Error>) -> Vec<u8> {
+fn formatted(result: Result<Bytes, concord_causal::replay::text::Error>) -> Vec<u8> {
     result.expect("it is representable").into()
 }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::causal::framed::{Reason, first_frame, frame, unframe};
+use concord_causal::framed::{Reason, first_frame, frame, unframe};
 use proptest::prelude::*;
 
 fn read(raw: &[u8]) -> Result<Vec<Bytes>, (Reason, usize)> {

@@ -2,10 +2,8 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::causal::Name;
-use concord_systems::causal::framed::{
-    Append, Create, Delete, Expunge, Msg, Operation, Store, frame,
-};
+use concord_causal::Name;
+use concord_causal::framed::{Append, Create, Delete, Expunge, Msg, Operation, Store, frame};
 use proptest::prelude::*;
 use prost::Message;
 

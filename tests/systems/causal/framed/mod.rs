@@ -8,8 +8,8 @@ mod refused;
 mod transport;
 
 use bytes::Bytes;
-use concord_systems::causal::Name;
-use concord_systems::causal::framed::{Append, Create, Delete, Expunge, Msg, Store};
+use concord_causal::Name;
+use concord_causal::framed::{Append, Create, Delete, Expunge, Msg, Store};
 use proptest::prelude::*;
 
 /// Generates messages of every shape, including sub-messages that their operation does not use.

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use concord_systems::causal::framed;
+use concord_causal::framed;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Msg {

@@ -1,7 +1,7 @@
 //! Tests that malformed messages are rejected (spec 4.2).
 
 use bytes::Bytes;
-use concord_systems::causal::framed::{Error, Msg, Reason};
+use concord_causal::framed::{Error, Msg, Reason};
 
 /// A description, the malformed bytes, and the expected rule, field and offset of the error.
 type Case = (&'static str, &'static [u8], Reason, Option<u32>, usize);

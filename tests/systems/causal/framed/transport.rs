@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::causal::framed::{Fragment, decode_confirmation, encode_confirmation};
+use concord_causal::framed::{Fragment, decode_confirmation, encode_confirmation};
 use proptest::prelude::*;
 use prost::Message;
 

@@ -1,10 +1,10 @@
 //! Valid encodings for each decoder.
 
 use bytes::Bytes;
-use concord_systems::causal::orset::Pair;
-use concord_systems::causal::replay::text::{self, Action, Line, Operation, Triple};
-use concord_systems::causal::replay::{areas, base64, clock_file, orset_file};
-use concord_systems::causal::{Name, framed};
+use concord_causal::orset::Pair;
+use concord_causal::replay::text::{self, Action, Line, Operation, Triple};
+use concord_causal::replay::{areas, base64, clock_file, orset_file};
+use concord_causal::{Name, framed};
 use proptest::prelude::*;
 
 use super::super::framed::msg;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use common::decoders::{Outcome, Target};
-use concord_systems::causal::Name;
-use concord_systems::causal::framed::{self, Msg, Reason};
-use concord_systems::causal::replay::text::{self, Operation};
-use concord_systems::causal::replay::{Profile, areas, base64, clock_file, orset_file};
+use concord_causal::Name;
+use concord_causal::framed::{self, Msg, Reason};
+use concord_causal::replay::text::{self, Operation};
+use concord_causal::replay::{Profile, areas, base64, clock_file, orset_file};
 use prost::Message;
 
 use super::super::framed::peer;

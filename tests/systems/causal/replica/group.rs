@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::replica::{Replica, Store, Update};
-use concord_systems::causal::{FramedRequest, Group, Name, Settings};
+use concord_causal::replica::{Replica, Store, Update};
+use concord_causal::{FramedRequest, Group, Name, Settings};
 
 pub(super) const NAMES: [&str; 3] = ["a", "b", "c"];
 

@@ -7,8 +7,8 @@ mod transfers;
 use std::sync::Arc;
 
 use common::{seed, sized, soak};
-use concord_systems::causal::replica::{BACKLOG, Replica, Store, Update};
-use concord_systems::causal::{Clock, FramedRequest, Node, Settings, SubmitError};
+use concord_causal::replica::{BACKLOG, Replica, Store, Update};
+use concord_causal::{Clock, FramedRequest, Node, Settings, SubmitError};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -1,11 +1,11 @@
 //! Transfers that continue after a break (spec 6.12), in larger groups and at larger sizes than their models have.
 
 use bytes::Bytes;
-use concord_systems::causal::replica::transfer::{
+use concord_causal::replica::transfer::{
     Connection, MAX_WINDOW, MIN_WINDOW, Pace, Packet, Transfers,
 };
-use concord_systems::causal::replica::{BACKLOG, Replica, Store, UpdateError};
-use concord_systems::causal::{FramedRequest, Node};
+use concord_causal::replica::{BACKLOG, Replica, Store, UpdateError};
+use concord_causal::{FramedRequest, Node};
 
 use super::group::settings;
 use super::{create, exchange, start};

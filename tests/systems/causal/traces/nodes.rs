@@ -1,6 +1,6 @@
 //! Tests the trace operations on nodes (spec 11.3).
 
-use concord_systems::causal::framed::{Append, Create, Msg, frame};
+use concord_causal::framed::{Append, Create, Msg, frame};
 use serde_json::{Value, json};
 
 use super::forms::{forms, step};

@@ -1,6 +1,6 @@
 //! Runs random programs through the interpreter, and checks its results against the invariants of spec 8.
 
-use concord_systems::replay::Outcome;
+use concord_trace::Outcome;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use serde_json::{Value, json};

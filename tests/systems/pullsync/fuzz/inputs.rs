@@ -1,8 +1,8 @@
 //! Valid encodings for each decoder.
 
-use concord_systems::pullsync::IntervalSet;
-use concord_systems::pullsync::limits::{CHUNK_SIZE, HASH_SIZE, SPAN_SIZE};
-use concord_systems::pullsync::wire::{Kind, Message, frame};
+use concord_pullsync::IntervalSet;
+use concord_pullsync::limits::{CHUNK_SIZE, HASH_SIZE, SPAN_SIZE};
+use concord_pullsync::wire::{Kind, Message, frame};
 use proptest::prelude::*;
 
 use super::super::wire::message;

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use common::decoders::{Outcome, Target};
-use concord_systems::pullsync::IntervalSet;
-use concord_systems::pullsync::bits::BitVector;
-use concord_systems::pullsync::chunk::{self, SizeError, Soc, SocError, soc_address};
-use concord_systems::pullsync::interval::ParseError;
-use concord_systems::pullsync::wire::{FrameError, Kind, Message, Reader, frame};
+use concord_pullsync::IntervalSet;
+use concord_pullsync::bits::BitVector;
+use concord_pullsync::chunk::{self, SizeError, Soc, SocError, soc_address};
+use concord_pullsync::interval::ParseError;
+use concord_pullsync::wire::{FrameError, Kind, Message, Reader, frame};
 
 use super::super::wire::peer;
 

@@ -1,7 +1,7 @@
 //! Tests the rules of spec 4 by example, and the text form of interval sets.
 
-use concord_systems::pullsync::IntervalSet;
-use concord_systems::pullsync::interval::{Gap, InvalidRange, ParseError};
+use concord_pullsync::IntervalSet;
+use concord_pullsync::interval::{Gap, InvalidRange, ParseError};
 use quickcheck::TestResult;
 
 use super::{ranges, set};

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use common::formats::assert_loads_as;
 use common::{assert_refused, assert_round_trip, cases, check_law};
-use concord_systems::pullsync::IntervalSet;
+use concord_pullsync::IntervalSet;
 use proptest::prelude::*;
 
 /// Returns short ranges, of which some are inverted, near both ends of the numbers.

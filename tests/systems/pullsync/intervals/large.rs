@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use common::cases;
-use concord_systems::pullsync::IntervalSet;
+use concord_pullsync::IntervalSet;
 use proptest::prelude::*;
 
 use super::ranges;

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use common::cases;
-use concord_systems::pullsync::IntervalSet;
+use concord_pullsync::IntervalSet;
 use proptest::prelude::*;
 
 const MAX: u64 = u64::MAX;

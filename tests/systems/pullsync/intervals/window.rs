@@ -2,8 +2,8 @@
 //! has its own bit, and each stretch between these windows has one bit.
 
 use common::cases;
-use concord_systems::pullsync::IntervalSet;
-use concord_systems::pullsync::interval::Gap;
+use concord_pullsync::IntervalSet;
+use concord_pullsync::interval::Gap;
 use proptest::prelude::*;
 
 use super::ranges;

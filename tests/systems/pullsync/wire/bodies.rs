@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::pullsync::wire::{Kind, Message};
+use concord_pullsync::wire::{Kind, Message};
 use proptest::prelude::*;
 
 use super::{any_message, peer};

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::pullsync::limits::MAX_MESSAGE;
-use concord_systems::pullsync::wire::{FrameError, Kind, Message, Reader, frame};
+use concord_pullsync::limits::MAX_MESSAGE;
+use concord_pullsync::wire::{FrameError, Kind, Message, Reader, frame};
 use proptest::prelude::*;
 
 use super::any_message;

@@ -7,7 +7,7 @@ mod refused;
 mod typed;
 
 use bytes::Bytes;
-use concord_systems::pullsync::wire::{Kind, Message};
+use concord_pullsync::wire::{Kind, Message};
 use proptest::prelude::*;
 
 /// Generates a message of this kind, with numbers of every length, often 0, and often empty bytes.

@@ -4,7 +4,7 @@
 //! end with the number that it began with, and at most a hundred groups may be open.
 
 use bytes::Bytes;
-use concord_systems::pullsync::wire::{Kind, Message};
+use concord_pullsync::wire::{Kind, Message};
 use prost::{DecodeError, Message as _};
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -1,7 +1,7 @@
 //! Tests that malformed message bodies are rejected with the position of the error.
 
 use bytes::Bytes;
-use concord_systems::pullsync::wire::{Kind, Malformed, Message};
+use concord_pullsync::wire::{Kind, Malformed, Message};
 
 #[track_caller]
 fn refused(kind: Kind, body: &'static [u8], at: usize, what: &'static str) {

@@ -2,10 +2,11 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::pullsync::message::Protocol;
-use concord_systems::pullsync::space::Delivery;
-use concord_systems::pullsync::wire::{InconsistentHashLength, Message, protocol_id};
-use concord_systems::pullsync::{self as core, Address};
+use concord_pullsync as core;
+use concord_pullsync::Address;
+use concord_pullsync::message::Protocol;
+use concord_pullsync::space::Delivery;
+use concord_pullsync::wire::{InconsistentHashLength, Message, protocol_id};
 use proptest::prelude::*;
 
 use super::any_message;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use concord_systems::catalog::Route;
-use concord_systems::catalog::delta::{Change, Delta};
-use concord_systems::catalog::durable::{Changes, Snapshot, Split};
+use concord_catalog::Route;
+use concord_catalog::delta::{Change, Delta};
+use concord_catalog::durable::{Changes, Snapshot, Split};
 
 use super::records::route_flaw;
 use super::store::{

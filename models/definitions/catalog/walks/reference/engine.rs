@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::{ChangeKind, Delta};
-use concord_systems::catalog::durable::Snapshot;
-use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::{Route, RouteState};
+use concord_catalog::delta::{ChangeKind, Delta};
+use concord_catalog::durable::Snapshot;
+use concord_catalog::engine::EngineRoute;
+use concord_catalog::{Route, RouteState};
 
 use super::records::route_flaw;
 use super::{Code, Outcome, ensure, validate};

@@ -9,7 +9,7 @@ pub(super) mod task;
 
 use std::collections::BTreeSet;
 
-use concord_systems::catalog::Route;
+use concord_catalog::Route;
 
 use records::route_flaw;
 

@@ -1,7 +1,7 @@
 //! An independent encoder of records.
 
-use concord_systems::catalog::Route;
-use concord_systems::catalog::delta::Delta;
+use concord_catalog::Route;
+use concord_catalog::delta::Delta;
 
 use super::Code;
 

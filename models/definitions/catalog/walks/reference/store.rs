@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use concord_systems::catalog::Route;
-use concord_systems::catalog::delta::Delta;
-use concord_systems::catalog::store::{Mutation, Op};
+use concord_catalog::Route;
+use concord_catalog::delta::Delta;
+use concord_catalog::store::{Mutation, Op};
 
 use super::records::{delta_record, number_record, route_record};
 use super::{Code, Outcome, ensure};

@@ -1,10 +1,10 @@
 //! The atomic steps of each operation (spec 9 to 11 and 14.4).
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::Delta;
-use concord_systems::catalog::durable::{Changes, Saved, Snapshot, Split};
-use concord_systems::catalog::task::Returned;
-use concord_systems::catalog::{Call, Route};
+use concord_catalog::delta::Delta;
+use concord_catalog::durable::{Changes, Saved, Snapshot, Split};
+use concord_catalog::task::Returned;
+use concord_catalog::{Call, Route};
 
 use super::Outcome;
 use super::catalog::{CONFLICT, MISMATCH, PlainCatalog, PlannedSave, PlannedSplit};

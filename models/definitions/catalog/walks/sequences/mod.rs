@@ -13,7 +13,11 @@ use std::hash::{BuildHasher as _, Hash, Hasher};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use concord_systems::catalog::{Admission, Level, Settings};
+use concord_catalog::{Admission, Level, Settings};
+use concord_checker::cluster::letter;
+use concord_checker::registry::Precompiled;
+use concord_search::model::{Checkable, Mark, MarkKind};
+use concord_search::readable;
 use foldhash::quality::FixedState;
 use serde_json::Value;
 
@@ -25,11 +29,7 @@ use super::properties::{
     SPLIT_PRESERVES_COVERAGE, UPDATE_IS_LOCAL, VERSION_MONOTONE,
 };
 use super::view;
-use crate::checker::{Checkable, Mark, MarkKind};
-use crate::cluster::letter;
 use crate::comparisons::Recorded;
-use crate::readable;
-use crate::registry::Precompiled;
 use crate::view::{Catalog, Events, Reader};
 use crate::world::sequences::{self, Sequenced};
 use crate::world::{Condition, Requirement, Violation, Witnessed, World};

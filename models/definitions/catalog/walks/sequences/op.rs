@@ -3,7 +3,8 @@
 use std::fmt::{self, Display};
 
 use bytes::Bytes;
-use concord_systems::catalog::{Call, Route, RouteState};
+use concord_catalog::{Call, Route, RouteState};
+use concord_checker::cluster::letter;
 use serde::{Deserialize, Serialize};
 
 use super::super::action::{Action, Edit, Fault};
@@ -12,7 +13,6 @@ use super::super::generator::Generator;
 use super::super::reference::catalog::children;
 use super::scenes::SCENES;
 use crate::catalog::oracle::contains;
-use crate::cluster::letter;
 
 /// The position of the last route of any table.
 pub(super) const LAST: u8 = u8::MAX;

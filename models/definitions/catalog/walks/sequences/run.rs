@@ -1,6 +1,7 @@
 //! Takes the steps of a sequence on a cluster, and audits the result.
 
-use concord_systems::catalog::Call;
+use concord_catalog::Call;
+use concord_checker::cluster::letter;
 
 use super::super::cluster::Cluster;
 use super::super::faulty_store::PendingFault;
@@ -9,7 +10,6 @@ use super::super::properties::{Checked, ENGINE_FOLLOWS};
 use super::super::queries::search_index;
 use super::op::{Op, Request, inner_range, route_at};
 use super::watcher::Watcher;
-use crate::cluster::letter;
 use crate::rounds::Rounds;
 use crate::world::{Violation, Witnessed};
 

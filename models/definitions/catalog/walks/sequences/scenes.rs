@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use concord_systems::catalog::Level;
+use concord_catalog::Level;
 
 use super::super::action::{Edit, Fault};
 use super::super::cluster::Hazards;

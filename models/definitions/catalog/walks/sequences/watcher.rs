@@ -3,9 +3,9 @@
 use std::num::NonZeroU64;
 
 use bytes::Bytes;
-use concord_systems::catalog::durable::Syncing;
-use concord_systems::catalog::shell::{Accessor, SharedEngine};
-use concord_systems::catalog::{Call, EngineOptions};
+use concord_catalog::durable::Syncing;
+use concord_catalog::shell::{Accessor, SharedEngine};
+use concord_catalog::{Call, EngineOptions};
 
 use super::super::cluster::Cluster;
 use super::super::generator::Generator;

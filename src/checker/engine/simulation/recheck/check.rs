@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::rerun::{Reproduction, Rerun};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::{Reproduction, Rerun};
 use concord_search::diagnostics::Diagnosis;
 use concord_search::limits::Limits;
 use concord_search::model::{Description, DynModel, Options, Settings};

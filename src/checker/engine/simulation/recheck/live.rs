@@ -6,9 +6,9 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use concord_counterexample::discovery::Discovery;
-use concord_counterexample::follow::crashes::{Sweep, cut_count};
-use concord_counterexample::follow::events;
+use concord_search::counterexample::discovery::Discovery;
+use concord_search::counterexample::follow::crashes::{Sweep, cut_count};
+use concord_search::counterexample::follow::events;
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Limits};
 use concord_search::model::Description;

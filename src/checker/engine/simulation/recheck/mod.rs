@@ -11,10 +11,10 @@ mod states;
 
 use std::time::Duration;
 
-use concord_counterexample::explanation::Explanation;
-use concord_counterexample::follow::Guesses;
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::rerun::{Reproduction, Rerun, RerunVerdict};
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::follow::Guesses;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::{Reproduction, Rerun, RerunVerdict};
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Clock, Limits};
 use concord_search::model::{Description, Verdict};

@@ -1,11 +1,11 @@
 //! Rechecks the counterexamples that are paths through a model's states.
 
-use concord_counterexample::discovery::Discovery;
-use concord_counterexample::follow::actions;
-use concord_counterexample::format::CORRECT;
-use concord_counterexample::path::Path;
-use concord_counterexample::rerun::decode;
-use concord_counterexample::walk::has_saved_texts;
+use concord_search::counterexample::discovery::Discovery;
+use concord_search::counterexample::follow::actions;
+use concord_search::counterexample::format::CORRECT;
+use concord_search::counterexample::path::Path;
+use concord_search::counterexample::rerun::decode;
+use concord_search::counterexample::walk::has_saved_texts;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Limits};

@@ -1,0 +1,85 @@
+//! The registry entry of the broadcaster.
+
+use concord_checker::registry::{NotExpressible, Subject, System};
+use concord_model_definitions::broadcast::{capacities, inbox, steps};
+use concord_model_definitions::replay;
+
+use crate::checking;
+
+#[doc(hidden)]
+pub use concord_model_definitions::broadcast::{
+    Action, Call, End, Process, Program, Publications, Returned, Thread, Threads, cases,
+};
+
+/// The registry entry of the broadcaster system.
+pub const SYSTEM: System = System {
+    name: "broadcast",
+    summary: "Gossip broadcaster: a drop-oldest queue between network and store, with cancellation",
+    models,
+    replay: replay::broadcast,
+    not_expressible: &[
+        NotExpressible {
+            id: "B-1",
+            reason: "The type of a result always has a message or an error. The trace \
+                broadcast-sample.jsonl shows the defect under `--upstream`.",
+        },
+        NotExpressible {
+            id: "B-2",
+            reason: "The type of a result has no error that a consumer would retry. The patch \
+                end_never_reported shows a consumer that never learns of the end.",
+        },
+        NotExpressible {
+            id: "B-4",
+            reason: "The core delivers every pending message before the end. The patch \
+                ends_with_a_message_pending withholds them.",
+        },
+        NotExpressible {
+            id: "B-5",
+            reason: "The patch losses_silent shows it.",
+        },
+        NotExpressible {
+            id: "B-6",
+            reason: "The defect is in the gossip service, one layer below. In the model, the \
+                network may call Receive at any time.",
+        },
+        NotExpressible {
+            id: "B-H1",
+            reason: "The defect is in the layer above, which wraps messages and subscribes. The \
+                broadcaster passes messages on unchanged and violates no property.",
+        },
+        NotExpressible {
+            id: "B-H2",
+            reason: "The patch new_message_discarded shows it.",
+        },
+        NotExpressible {
+            id: "B-H3",
+            reason: "The patch close_unlocked shows it.",
+        },
+        NotExpressible {
+            id: "B-H4",
+            reason: "The patch removal_blocks shows it.",
+        },
+        NotExpressible {
+            id: "B-H5",
+            reason: "The patch close_unseen shows it.",
+        },
+        NotExpressible {
+            id: "B-H6",
+            reason: "The patch publication_locks shows it.",
+        },
+    ],
+};
+
+const CORE: &str =
+    "Checks the current core, `broadcast::Channel` and its calls, which `Inbox` runs.";
+const SHELL: &str =
+    "Checks the current core inside a real `Broadcaster`, with tasks that wait on its `Inbox`.";
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let groups = [
+        checking(CORE, capacities()),
+        checking(CORE, [steps::model()]),
+        checking(SHELL, [inbox::model()]),
+    ];
+    groups.into_iter().flatten().collect()
+}

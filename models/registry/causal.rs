@@ -1,0 +1,98 @@
+//! The registry entry of causal broadcast.
+
+use concord_checker::registry::{NotExpressible, Subject, System};
+use concord_model_definitions::causal::{reference, world};
+use concord_model_definitions::replay;
+
+use crate::{checking_upstream, fixed_upstream, presets};
+
+/// The OR-set that a history of messages must yield, with which the tests of nodes compare theirs.
+pub use concord_model_definitions::causal::oracle;
+
+/// Causal's entry in the registry.
+pub const SYSTEM: System = System {
+    name: "causal",
+    summary: "Reliable causal broadcast with vector clocks, and an OR-set that is replicated \
+        over it",
+    models,
+    replay: replay::causal,
+    not_expressible: NOT_EXPRESSIBLE,
+};
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let mut models = presets(world::presets());
+    models.extend(checking_upstream([reference::model()]));
+    models
+}
+
+const NOT_EXPRESSIBLE: &[NotExpressible] = &[
+    fixed_upstream("D3"),
+    fixed_upstream("D4"),
+    fixed_upstream("D7"),
+    NotExpressible {
+        id: "D9",
+        reason: "In a framed log, the leftover bytes form a torn tail, which does harm only \
+            together with D8 (keep_torn_tail). Tests of the core reproduce them.",
+    },
+    fixed_upstream("D11"),
+    NotExpressible {
+        id: "D13",
+        reason: "A race between threads of one process, which the core's atomic steps cannot \
+            express. Nodes have no applier thread, and loom checks that no wake-up blocks.",
+    },
+    NotExpressible {
+        id: "D14",
+        reason: "A lock cycle between threads of one process. Callers of a node hold no \
+            lock, and loom checks that their requests end.",
+    },
+    NotExpressible {
+        id: "D15",
+        reason: "A client stalls while its call holds a lock, but calls are atomic in a model. \
+            loom checks that a slow client blocks no other.",
+    },
+    fixed_upstream("D19"),
+    fixed_upstream("D20"),
+    NotExpressible {
+        id: "D21",
+        reason: "Open connections belong to the transport, which is not modeled. An adapter test \
+            counts file descriptors.",
+    },
+    NotExpressible {
+        id: "D22",
+        reason: "Read and handshake errors belong to the transport, which is not modeled. \
+            Adapter tests send garbage and abort handshakes.",
+    },
+    NotExpressible {
+        id: "D23",
+        reason: "Socket error messages belong to the transport, which is not modeled. The \
+            adapter retries on every error, and the cluster test cuts connections at arbitrary \
+            points.",
+    },
+    NotExpressible {
+        id: "D24",
+        reason: "Closing a node while threads wait or write. loom checks that a close ends \
+            every wait.",
+    },
+    fixed_upstream("D25"),
+    fixed_upstream("D26"),
+    NotExpressible {
+        id: "D30",
+        reason: "The models treat a failed write as a crash, so there is no in-memory state to \
+            roll back.",
+    },
+    NotExpressible {
+        id: "D32",
+        reason: "A lock is not released on an error path. The core has a single owner and no \
+            locks.",
+    },
+    NotExpressible {
+        id: "D34",
+        reason: "A model requires deterministic steps. A test of the core checks that equal runs \
+            produce equal bytes.",
+    },
+    NotExpressible {
+        id: "D35",
+        reason: "One lock is missing and another is not released. The core has a single owner \
+            and no locks.",
+    },
+];

@@ -1,0 +1,64 @@
+//! The registry entry of the replicated counter.
+
+use concord_checker::registry::{NotExpressible, Subject, System};
+use concord_model_definitions::counter::{crdt, network, reference, world};
+use concord_model_definitions::replay;
+
+use crate::{checking, checking_upstream, fixed_upstream, presets};
+
+#[doc(hidden)]
+pub use concord_model_definitions::counter::workload;
+
+/// The registry entry of the counter system.
+pub const SYSTEM: System = System {
+    name: "counter",
+    summary: "PN-counter with per-process generations, replicated by state transfer",
+    models,
+    replay: replay::counter,
+    not_expressible: &[
+        NotExpressible {
+            id: "C-7",
+            reason: "The defect is the design itself: upstream keeps a block for every change. Nodes keep only \
+                entries, which a test of the size of their store shows.",
+        },
+        NotExpressible {
+            id: "C-10",
+            reason: "The defect is in the caller, which records who likes a tweet. CTR-S6 allows \
+                the counter's part in it: a failed update that has no effect.",
+        },
+        NotExpressible {
+            id: "C-11",
+            reason: "The defect is in the caller, which records who likes a tweet. The counter \
+                stays correct.",
+        },
+        NotExpressible {
+            id: "C-13",
+            reason: "The defect leaks a started store. The core takes its generation as an \
+                argument and starts nothing.",
+        },
+        fixed_upstream("C-H1"),
+        NotExpressible {
+            id: "C-H2",
+            reason: "The defect violates no invariant: a local write is visible before it returns, \
+                so the total read from the store equals the total in memory.",
+        },
+        fixed_upstream("C-H3"),
+        fixed_upstream("C-H4"),
+        fixed_upstream("C-H5"),
+        fixed_upstream("C-H6"),
+    ],
+};
+
+const IN_MEMORY: &str = "Checks the current core, `counter::Process`, on a store in memory.";
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let groups = [
+        checking_upstream(reference::clusters()),
+        checking_upstream([reference::reads::model()]),
+        checking(IN_MEMORY, [crdt::model()]),
+        presets(world::presets()),
+        checking(IN_MEMORY, [network::model()]),
+        presets(world::log::presets()),
+    ];
+    groups.into_iter().flatten().collect()
+}

@@ -1,0 +1,216 @@
+//! The displayed states and diagram of a path. They are saved with a counterexample, so that it can be shown without
+//! the model.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::format::{Counterexample, SCHEMA};
+use crate::limits::Provisional;
+use crate::model::{Lane, Mark, MarkKind};
+use crate::readable::{self, Selection};
+
+/// The data needed to display a path: the violated property, the participants, and the effect of each step.
+#[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Explanation {
+    /// The values that violate the property, such as `a reads 2, b reads 1`. Empty if nothing is violated.
+    ///
+    /// One line for each [assumption](concord_search::model::Assumption) that the path breaks comes first.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cause: String,
+    /// A one-sentence description of the violated property.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub statement: String,
+    /// The property's id in the specification, such as `CTR-S3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// The participants, in the order of the sequence diagram.
+    pub lanes: Vec<Lane>,
+    /// The initial state as a [`readable`] value.
+    pub start: Value,
+    pub steps: Vec<Explained>,
+    /// Each replica's name and view, before the first step and after each. Empty if the model provides none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub views: Vec<Vec<(String, String)>>,
+    /// Lines that explain what is wrong after the last step, if the model provides any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conclusion: Vec<String>,
+    /// For the accepted prefix of a rejected log, the first rejected line.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub unexplained: Option<Value>,
+    /// For a node in another language, the keys of its scenario.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub scenario: Option<serde_json::Map<String, Value>>,
+}
+
+/// The effect of one step of a path: its change to the state, and its marks in the sequence diagram.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Explained {
+    /// The change to the readable state, as a JSON merge patch.
+    pub change: Value,
+    /// The paths of the fields that become null, which a merge patch cannot express.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    nulls: Vec<Vec<String>>,
+    /// The step's arrows and symbols in a sequence diagram.
+    pub marks: Vec<Mark>,
+    /// The time of the step in nanoseconds since the first node has started, if the path depends on time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<u64>,
+    /// The model's current text for the step's action, if it differs from the saved text.
+    #[serde(skip)]
+    pub(crate) new_text: Option<String>,
+}
+
+impl Explained {
+    /// Returns the words that follow the step's text to give its time, or nothing if it has none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn time_suffix(&self) -> String {
+        let suffix = |nanos| format!(" (at {:?})", std::time::Duration::from_nanos(nanos));
+        self.time.map(suffix).unwrap_or_default()
+    }
+
+    pub(super) fn new(before: &Value, after: &Value, marks: Vec<Mark>) -> Self {
+        let change = readable::patch(before, after);
+        Explained {
+            time: None,
+            nulls: readable::nulls(&change, after),
+            change,
+            marks,
+            new_text: None,
+        }
+    }
+}
+
+impl Explanation {
+    /// Returns an explanation that has a diagram but no states.
+    #[doc(hidden)]
+    pub fn drawn(lanes: Vec<Lane>, marks: Vec<Vec<Mark>>) -> Self {
+        let steps = marks
+            .into_iter()
+            .map(|marks| Explained::new(&Value::Null, &Value::Null, marks));
+        Explanation {
+            lanes,
+            steps: steps.collect(),
+            ..Explanation::default()
+        }
+    }
+
+    /// Returns a diagram with each step of `found` on a single lane, which needs neither the model nor a saved diagram.
+    #[must_use]
+    pub fn of_steps(found: &Counterexample) -> Self {
+        let lane = Lane {
+            name: found.system.clone(),
+            runs: true,
+        };
+        let marks = vec![vec![Mark::new(MarkKind::Local, &lane.name)]; found.steps.len()];
+        Self::drawn(vec![lane], marks)
+    }
+
+    /// Returns the whole state before the first step and after each, as readable values.
+    #[must_use]
+    pub fn states(&self) -> Vec<Value> {
+        let mut states = vec![self.start.clone()];
+        for step in &self.steps {
+            let mut next = states.last().cloned().unwrap_or_default();
+            readable::apply(&mut next, &step.change);
+            for path in &step.nulls {
+                readable::set_null(&mut next, path);
+            }
+            states.push(next);
+        }
+        states
+    }
+
+    /// Returns a copy whose states have only the selected parts. For `concord-cli`; not public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn selected(&self, selection: Selection<'_>) -> Self {
+        let select = |state| selection.apply(state).unwrap_or_else(|| json!({}));
+        let states = self.states();
+        let states = Vec::from_iter(states.iter().map(select));
+        let steps = self.steps.iter().zip(states.windows(2));
+        let steps = steps.map(|(step, pair)| Explained {
+            time: step.time,
+            new_text: step.new_text.clone(),
+            ..Explained::new(&pair[0], &pair[1], step.marks.clone())
+        });
+        Explanation {
+            start: states[0].clone(),
+            steps: steps.collect(),
+            ..self.clone()
+        }
+    }
+
+    /// Returns each step's changes to the state, one per line.
+    #[must_use]
+    pub fn changes(&self) -> Vec<Vec<String>> {
+        let states = self.states();
+        let pairs = states.windows(2);
+        pairs
+            .map(|pair| readable::changes(&pair[0], &pair[1]))
+            .collect()
+    }
+}
+
+/// The contents of a counterexample file: the steps and their explanation.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Saved {
+    #[serde(flatten)]
+    pub counterexample: Counterexample,
+    /// The displayed states and diagram, or `None` in files from releases that did not save them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
+}
+
+impl Saved {
+    /// Reads a file that `concord check --out` wrote in any release.
+    pub fn read(bytes: &[u8]) -> Result<Self, String> {
+        let text = decoded(bytes)?;
+        serde_json::from_str(&text).map_err(|error| {
+            // The parser's error helps only if the file was meant to be a counterexample.
+            if text.contains(SCHEMA) {
+                format!("not a counterexample `{SCHEMA}`: {error}")
+            } else {
+                format!("not a counterexample `{SCHEMA}`: expected a file that `check --out` wrote")
+            }
+        })
+    }
+
+    /// Converts the counterexample for the notice of a run that has not ended. `earlier` is the number of the run's
+    /// earlier counterexamples to the same property.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn provisional(&self, earlier: usize) -> Provisional {
+        let found = &self.counterexample;
+        let steps = readable::counted(found.steps.len(), "step");
+        Provisional {
+            summary: format!("{} is violated in {steps}", found.property),
+            earlier,
+            saved: serde_json::to_value(self).expect("a counterexample has a JSON form"),
+        }
+    }
+}
+
+/// Decodes a file as UTF-8, or as UTF-16 if an editor has saved it that way.
+fn decoded(bytes: &[u8]) -> Result<String, String> {
+    let units = |read: fn([u8; 2]) -> u16, bytes: &[u8]| {
+        let units = bytes.chunks(2).map(|pair| match pair {
+            [one, other] => read([*one, *other]),
+            // A trailing byte becomes a lone surrogate, which is rejected.
+            _ => 0xd800,
+        });
+        String::from_utf16(&units.collect::<Vec<_>>()).map_err(|_| {
+            "the file has a UTF-16 byte order mark, but is not valid UTF-16".to_owned()
+        })
+    };
+    match bytes {
+        [0xff, 0xfe, rest @ ..] => units(u16::from_le_bytes, rest),
+        [0xfe, 0xff, rest @ ..] => units(u16::from_be_bytes, rest),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec())
+            .map_err(|_| "the file is not UTF-8 or UTF-16 text".to_owned()),
+    }
+}

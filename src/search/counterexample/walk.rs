@@ -1,0 +1,199 @@
+//! Replays a path to explain it, and lists the actions that are enabled at its end.
+
+use serde::Serialize;
+use serde_json::Value;
+
+use super::breach::breaches;
+use super::cause::cause;
+use super::explanation::{Explained, Explanation};
+use super::format::{Counterexample, Step};
+use super::matching::{Matcher, Reading};
+use super::path::Path;
+use super::rerun::decode;
+use crate::model::{Description, Lane, MarkKind, State};
+use crate::readable;
+
+/// A path that a user extends one step at a time, as in `explore`.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Walk {
+    /// The number of the model's initial states.
+    pub beginnings: usize,
+    pub steps: Vec<Step>,
+    pub explanation: Explanation,
+    /// The actions that are enabled in the last state.
+    pub enabled: Vec<Enabled>,
+    /// The invariants that the last state violates.
+    pub violated: Vec<String>,
+}
+
+/// An enabled action.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Enabled {
+    /// The action, as its model serialises it.
+    pub action: Value,
+    /// The action's display text.
+    pub text: String,
+}
+
+/// Replays actions from the initial state at index `beginning`, and returns the path with the actions enabled at its
+/// end.
+pub fn walk(model: &Description<'_>, beginning: usize, values: &[Value]) -> Result<Walk, String> {
+    let initial = model.initial();
+    let first = initial.get(beginning).cloned();
+    let first = first.ok_or("the model has no such initial state")?;
+    let (model, actions) = &decode(model, values, false).map_err(|(_, why)| why)?;
+    let path = Path::replay(model, first, actions).map_err(|prefix| {
+        let at = prefix.actions.len();
+        format!("step {} is not possible: {}", at + 1, values[at])
+    })?;
+    let enabled = model.enabled(path.last()).map(|(action, _)| Enabled {
+        action: model.encode(&action, false),
+        text: readable::visible(&model.describe(&action)),
+    });
+    let violated =
+        (0..model.properties.len()).filter(|at| path.violates_at(model, *at, values.len()));
+    Ok(Walk {
+        beginnings: initial.len(),
+        steps: path.steps(model, false),
+        explanation: explain(model, &path),
+        enabled: enabled.collect(),
+        violated: violated
+            .map(|at| model.properties[at].doc.name.to_owned())
+            .collect(),
+    })
+}
+
+/// Returns the state changes and the sequence diagram of a path.
+pub fn explain(model: &Description<'_>, path: &Path) -> Explanation {
+    let states = path.states.iter();
+    let states: Vec<_> = states.map(|state| model.readable(state)).collect();
+    let (mut lanes, marks) = model.diagram(&path.states, &path.actions);
+    for mark in marks.iter().flatten() {
+        for name in mark.from.iter().chain([&mark.lane]) {
+            if lanes.iter().all(|lane| lane.name != *name) {
+                lanes.push(Lane {
+                    name: name.clone(),
+                    // A lane whose first mark is a start is initially stopped.
+                    runs: mark.kind != MarkKind::Start,
+                });
+            }
+        }
+    }
+    let pairs = states.windows(2).zip(marks);
+    let steps = pairs.map(|(pair, marks)| Explained::new(&pair[0], &pair[1], marks));
+    let mut steps: Vec<_> = steps.collect();
+    let timed = steps
+        .iter_mut()
+        .zip(&path.actions)
+        .filter(|(_, action)| action.value().is_some());
+    for ((step, _), time) in timed.zip(model.times(&path.states, &path.actions)) {
+        step.time = time.as_nanos().try_into().ok();
+    }
+    let mut views = Vec::from_iter(path.states.iter().map(|state| model.views(state)));
+    if views.iter().all(Vec::is_empty) {
+        views.clear();
+    }
+    Explanation {
+        lanes,
+        views,
+        steps,
+        start: states.into_iter().next().unwrap_or_default(),
+        conclusion: model.conclusion(&path.states, &path.actions),
+        ..Explanation::default()
+    }
+}
+
+/// Returns the state changes and the sequence diagram of a counterexample's path, with the cause of the violation.
+pub fn explain_violation(
+    model: &Description<'_>,
+    path: &Path,
+    found: &Counterexample,
+) -> Explanation {
+    let mut explanation = explain(model, path);
+    explanation.cause = cause(model, path, found, &explanation).unwrap_or_default();
+    // The model's conclusion covers every property, so it may contain the cause.
+    let cause = Vec::from_iter(explanation.cause.lines());
+    let mut runs = explanation.conclusion.windows(cause.len().max(1));
+    if let Some(start) = runs.position(|run| run == cause) {
+        explanation.conclusion.drain(start..start + cause.len());
+    }
+    // Without a cause, the path violates nothing.
+    if !explanation.cause.is_empty() {
+        let mut lines = breaches(model, path, &found.property);
+        lines.push(explanation.cause);
+        explanation.cause = lines.join("\n");
+    }
+    explanation
+}
+
+/// Explains a counterexample. Returns `None` if its steps cannot be taken.
+pub fn explain_found(model: &Description<'_>, found: &Counterexample) -> Option<Explanation> {
+    with_path(model, found, |matcher, path| {
+        let mut explanation = explain_violation(matcher.model, path, found);
+        for (at, step) in explanation.steps.iter_mut().enumerate() {
+            step.new_text = matcher.new_text(&path.actions[at], at);
+        }
+        Some(explanation)
+    })
+}
+
+/// Returns whether the model can take all steps of a counterexample, and gives each its saved text.
+pub fn has_saved_texts(model: &Description<'_>, found: &Counterexample) -> bool {
+    let result = with_path(model, found, |matcher, path| {
+        let mut steps = path.actions.iter().enumerate();
+        Some(steps.all(|(at, action)| matcher.new_text(action, at).is_none()))
+    });
+    result == Some(true)
+}
+
+/// Returns why a counterexample may be no execution of the real system. Earlier releases have saved such paths.
+pub fn doubt(model: &Description<'_>, found: &Counterexample) -> Option<String> {
+    with_path(model, found, |matcher, path| {
+        let model = matcher.model;
+        let property = &model.properties[found.property_in(model)?];
+        model.spurious(property, &path.states, &path.actions, found.cycle_start)
+    })
+}
+
+/// Converts each state of a counterexample to JSON. Returns `None` if the model no longer reaches the saved states.
+pub fn state_values(
+    model: &Description<'_>,
+    found: &Counterexample,
+    convert: fn(&Description<'_>, &State) -> Value,
+) -> Option<Vec<Value>> {
+    with_path(model, found, |matcher, path| {
+        let states = path
+            .states
+            .iter()
+            .map(|state| convert(matcher.model, state));
+        matcher
+            .first_difference(path)
+            .is_none()
+            .then(|| states.collect())
+    })
+}
+
+/// Replays a counterexample and passes its path to `read`. Returns `None` if its steps cannot be taken.
+fn with_path<T>(
+    model: &Description<'_>,
+    found: &Counterexample,
+    read: impl FnOnce(&Matcher<'_>, &Path) -> Option<T>,
+) -> Option<T> {
+    let (model, actions) = &decode(model, &found.actions(), found.is_failure()).ok()?;
+    let matcher = Matcher {
+        model,
+        recorded: found,
+        actions,
+    };
+    let violates = |path: &Path| match found.property_in(model) {
+        Some(property) => path.objection(model, property, found.cycle_start).is_none(),
+        None => matcher.is_whole(path),
+    };
+    match matcher.read(&violates)? {
+        Reading::Violating(path) | Reading::Harmless(path) if matcher.is_whole(&path) => {
+            read(&matcher, &path)
+        }
+        _ => None,
+    }
+}
