@@ -1,7 +1,7 @@
 //! The registry entry of the catalog.
 
 use concord_checker::registry::{NotExpressible, Subject, System};
-use concord_model_definitions::catalog::{nodes, walks};
+use concord_model_definitions::catalog::{nodes, route_table, walks};
 use concord_model_definitions::replay;
 
 use crate::checking;
@@ -21,11 +21,13 @@ const SEQUENCES: &str =
     "Checks the current core: each sequence of calls is compared with a sequential reference.";
 const LARGE_TABLES: &str = "Checks the current core: sequences of calls reach the index, the store's summary, and the \
                             limits of the history and the delta log.";
+const ROUTE_TABLE: &str = "Checks the current core's plain type: each sequence of changes of a `RouteTable` is compared with a list.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let [sequences, large_tables] = walks::sequences::models();
     let groups = [
         checking(NODES, nodes::models()),
+        checking(ROUTE_TABLE, [route_table::model()]),
         checking(SEQUENCES, [sequences]),
         checking(LARGE_TABLES, [large_tables]),
     ];

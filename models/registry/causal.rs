@@ -1,10 +1,10 @@
 //! The registry entry of causal broadcast.
 
 use concord_checker::registry::{NotExpressible, Subject, System};
-use concord_model_definitions::causal::{reference, world};
+use concord_model_definitions::causal::{buffer, reference, world};
 use concord_model_definitions::replay;
 
-use crate::{checking_upstream, fixed_upstream, presets};
+use crate::{checking, checking_upstream, fixed_upstream, presets};
 
 /// The OR-set that a history of messages must yield, with which the tests of nodes compare theirs.
 pub use concord_model_definitions::causal::oracle;
@@ -19,8 +19,11 @@ pub const SYSTEM: System = System {
     not_expressible: NOT_EXPRESSIBLE,
 };
 
+const PLAIN: &str = "Checks the current core's plain type: three `CausalBuffer`s send, receive in any order, and restart.";
+
 fn models() -> Vec<Box<dyn Subject>> {
     let mut models = presets(world::presets());
+    models.extend(checking(PLAIN, [buffer::model()]));
     models.extend(checking_upstream([reference::model()]));
     models
 }

@@ -1,7 +1,7 @@
 //! The registry entry of the replicated counter.
 
 use concord_checker::registry::{NotExpressible, Subject, System};
-use concord_model_definitions::counter::{crdt, network, reference, world};
+use concord_model_definitions::counter::{crdt, deltas, network, reference, world};
 use concord_model_definitions::replay;
 
 use crate::{checking, checking_upstream, fixed_upstream, presets};
@@ -50,12 +50,14 @@ pub const SYSTEM: System = System {
 };
 
 const IN_MEMORY: &str = "Checks the current core, `counter::Process`, on a store in memory.";
+const PLAIN: &str = "Checks the current core's plain type: three `PnCounters` count, lose deltas, pull and restart.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
         checking_upstream(reference::clusters()),
         checking_upstream([reference::reads::model()]),
         checking(IN_MEMORY, [crdt::model()]),
+        checking(PLAIN, [deltas::model()]),
         presets(world::presets()),
         checking(IN_MEMORY, [network::model()]),
         presets(world::log::presets()),

@@ -3,4 +3,5 @@
 pub(crate) mod display;
 pub mod nodes;
 mod oracle;
+pub mod route_table;
 pub mod walks;

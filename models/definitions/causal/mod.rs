@@ -1,7 +1,8 @@
 //! Models of causal broadcast.
 //!
-//! Those in `world` check the current core, which nodes run. The one in `reference` checks upstream's design.
+//! Those in `world` check the current core, which nodes run, and `buffer` checks the plain type. The one in `reference` checks upstream's design.
 
+pub mod buffer;
 pub mod oracle;
 pub mod reference;
 pub(crate) mod text;

@@ -4,6 +4,7 @@
 //! and generation, and a read sums all sub-counters.
 
 pub mod crdt;
+pub mod deltas;
 mod host;
 pub mod network;
 pub mod reference;
