@@ -20,6 +20,7 @@ use crate::fixtures::register::{Acknowledge, Announce, Image, Register, Timer};
 
 mod outages;
 mod real_network;
+mod saved;
 
 type Step = Action<Register>;
 

@@ -1,0 +1,79 @@
+//! Replays a saved counterexample with each fault that files encode as a crash during a step.
+
+use concord_checker::Check;
+use concord_checker::cluster::{Cluster, Faults, Order};
+use concord_search::counterexample::explanation::Saved;
+use concord_search::counterexample::rerun::RerunVerdict;
+use stateright::Model as _;
+
+use super::{Acknowledge, Register, Toy, bounds};
+
+const PROPERTY: &str = "avoids_step";
+
+/// Returns a check of three nodes with every fault, which fails at the first step with this text.
+fn avoiding(text: &'static str) -> Check<Toy> {
+    // Only with this setting does a node have unsynced writes between its steps.
+    let acknowledge = match text.contains("unsynced") {
+        true => Acknowledge::AtOnce,
+        false => Acknowledge::BeforeSyncOfStep,
+    };
+    let protocol = Register {
+        acknowledge,
+        plain: true,
+        counts_up: true,
+        ..Register::CORRECT
+    };
+    let faults = Faults {
+        crashes: 1,
+        data_losses: 1,
+        losses: 1,
+        partitions: 1,
+        ..Faults::default()
+    };
+    let mut bounds = bounds(&[2], faults);
+    bounds.replicas = 3;
+    bounds.order = Order::Fifo;
+    let cluster = Cluster::new(protocol, bounds, |_| Vec::new())
+        .with_timer_messages(2)
+        .with_backups(1)
+        .with_deaths(1)
+        .with_one_way_links(1);
+    Check::new(cluster)
+        .always_step(PROPERTY, move |cluster, _, action, _| {
+            cluster.format_action(action) != text
+        })
+        .max_depth(4)
+        .fail_fast()
+}
+
+#[test]
+fn saved_faults_replay_and_are_saved_as_before() {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/cluster/saved");
+    for (name, text) in [
+        ("back_up", "back_up a, 1 unsynced kept"),
+        ("back_up_during", "set 2 at a, between two writes: back_up"),
+        (
+            "crash_during",
+            "set 2 at a, cut short: crash_value, unsent outputs 1 3",
+        ),
+        ("cut_link", "cut_link c -> b"),
+        ("die", "die b"),
+        ("drop", "drop {2} a -> b"),
+        ("lose_copy", "lose {2} a -> c, copy 2"),
+        (
+            "lose_data_during",
+            "set 2 at a, cut short: lose_data, unsent outputs 2",
+        ),
+        ("partition", "partition a, c <-/-> b"),
+        ("partition_one_way", "partition b, c -/-> a"),
+    ] {
+        let file = std::fs::read(format!("{folder}/{name}.json")).unwrap();
+        let saved = Saved::read(&file).unwrap().counterexample;
+        let rerun = avoiding(text).rerun(&saved);
+        assert_eq!(rerun.verdict, RerunVerdict::Confirmed, "{name}: {rerun:?}");
+        assert_eq!(rerun.message, None, "{name}");
+
+        let checked = avoiding(text).run();
+        assert_eq!(checked.counterexample(PROPERTY), Some(&saved), "{name}");
+    }
+}
