@@ -373,15 +373,6 @@ impl Adapter {
             inputs(&first_step.history())
         ))
     }
-
-    /// Returns whether a step would have answered a call, had a crash not cut it short after its write.
-    fn would_reply(&self, seen: &Seen<'_, Self>, id: u32) -> bool {
-        let mut effects = Vec::new();
-        if let (Cause::Event(event), Some(before)) = (seen.cause, seen.before) {
-            self.step(&mut before.clone(), event.clone(), &mut effects);
-        }
-        (effects.iter()).any(|it| matches!(it, Effect::Reply { token, .. } if *token == id))
-    }
 }
 
 /// Returns a call's body with each `"$fresh"` replaced by a letter that is unique to the call's id.

@@ -52,7 +52,6 @@ mod activity;
 mod audit;
 mod clocks;
 mod cluster;
-mod compat;
 mod connections;
 mod consistency;
 mod context;
@@ -69,6 +68,7 @@ mod ordered;
 mod pairs;
 mod paths;
 mod properties;
+mod saved_counterexamples;
 mod scenario;
 mod sightings;
 mod simulation;
@@ -102,7 +102,6 @@ pub enum Error {
 pub mod internal {
     pub use crate::activity::missing_update;
     pub use crate::audit::Audit;
-    pub use crate::compat::simplified_check;
     pub use crate::connections::Command;
     pub use crate::diagnostics::{Diagnostics, Language};
     pub use crate::executor::{Driver, Evaluation, Runtime};
@@ -112,6 +111,7 @@ pub mod internal {
     pub use crate::pairs::defects::{Defect, with as with_defect};
     pub use crate::pairs::{NOT_INDUCTIVE, with_prover};
     pub use crate::properties::{Features, Predicate, check};
+    pub use crate::saved_counterexamples::simplified_check;
     pub use crate::scenario::{CrdtOptions, Delivery, SPECIFICATIONS};
     pub use crate::simulation::{
         IdOrder, Instance, LiveRuntime, Machine, Moment, NodeSimulator, Wanted,

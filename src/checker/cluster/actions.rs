@@ -4,13 +4,12 @@ use std::borrow::Cow;
 
 use concord_search::fingerprint::hash;
 use concord_search::identifier::Identifier;
-use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use super::bounds::{Faults, Timers};
-use super::interruption::{Interruption, LOSE_DATA, split_point};
-use super::link_fault::{DROP, LOSE, LinkFault, PARTITION, link_fault};
-use super::outage::{BACK_UP, CUT_LINK, DIE, Outage};
+use super::interruption::Interruption;
+use super::link_fault::DROP;
+use super::outage::{BACK_UP, CUT_LINK, DIE};
 use super::protocol::Protocol;
 use super::state::{Host, State};
 use super::transition::{Step, Workload};
@@ -24,8 +23,7 @@ pub type Action<P> = ActionOf<
 >;
 
 /// An action of a cluster. It contains its arguments by value, so a saved action can be replayed.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum ActionOf<C, M, Q, T> {
     /// A stopped node starts from its disk.
     Start { node: u8 },
@@ -77,36 +75,89 @@ pub enum ActionOf<C, M, Q, T> {
         kept: u8,
     },
     /// A node crashes during a step.
-    ///
-    /// Reserved values of `point` encode other faults, such as those of [`Cluster::with_backups`]:
-    ///
-    /// | `point` | `action` | meaning |
-    /// |---|---|---|
-    /// | `back_up` | a step, or `Crash` at rest | the node keeps running; backs up the disk that a crash would leave |
-    /// | `die` | `LoseData` | the node never starts again |
-    /// | `cut_link` | `Crash` | the link from node number `effects` to that node fails |
-    /// | `lose_data` | a step | the crash also erases the disk |
-    /// | `drop`, `lose` | `Lose` | copy number `effects` of the message is dropped at no cost, or lost |
-    /// | `partition` | `Partition` | cuts the links out of the nodes in the bit mask `effects`, and into them if `kept` is 1 |
     CrashDuring {
         action: Box<Self>,
         /// The number of the step's effects that are executed before the crash.
         effects: u8,
         /// The number of unsynced writes that survive the crash, oldest first.
         kept: u8,
-        /// The crash point, named after the step's last write that reached the disk. On the real network, the numbers of
-        /// the messages and replies that have not left follow, as in `crash_write, unsent outputs 1 3`.
+        /// The crash point, named after the step's last write that reached the disk.
         point: Cow<'static, str>,
+        /// The executed messages and replies that have not left, numbered from 1 in ascending order. Only the real
+        /// network has any.
+        unsent: Vec<usize>,
     },
     /// The disk of a stopped node is wiped, or restored from a backup ([`Protocol::has_backups`]). On the real
     /// network, a running node crashes first.
     LoseData { node: u8 },
     /// A node shuts down gracefully.
     Close { node: u8 },
-    /// A node is isolated from all others.
+    /// A node is isolated from all others, on the simplified network.
     Partition { node: u8 },
     /// An isolated node is reconnected. On the real network, all cut links are repaired.
     Heal { node: u8 },
+    /// A node crashes at the end of a step and loses its disk, on the real network.
+    LoseDataDuring {
+        action: Box<Self>,
+        /// The number of the step's effects.
+        effects: u8,
+        /// The messages and replies that have not left, numbered from 1 in ascending order.
+        unsent: Vec<usize>,
+    },
+    /// A node's disk is backed up between steps; see [`Cluster::with_backups`].
+    BackUp {
+        node: u8,
+        /// The number of unsynced writes in the backup, oldest first.
+        kept: u8,
+    },
+    /// A node takes a whole step, and its disk is backed up between two of the step's writes.
+    BackUpDuring {
+        action: Box<Self>,
+        /// The number of the step's effects that precede the backup.
+        effects: u8,
+        /// The number of unsynced writes in the backup, oldest first.
+        kept: u8,
+    },
+    /// A stopped node loses its disk and never starts again; see [`Cluster::with_deaths`].
+    Die { node: u8 },
+    /// A link fails forever in one direction; see [`Cluster::with_one_way_links`].
+    CutLink { to: u8, from: u8 },
+    /// A message is dropped because its link is cut or its receiver is down, on the real network. This spends no budget.
+    Drop {
+        to: u8,
+        from: u8,
+        message: M,
+        /// The message's index among the equal ones on its link, oldest first.
+        copy: u8,
+    },
+    /// A message is lost while an older, equal one stays in flight, on the real network.
+    LoseCopy {
+        to: u8,
+        from: u8,
+        message: M,
+        /// The message's index among the equal ones on its link, oldest first. The loss of the oldest is
+        /// [`ActionOf::Lose`].
+        copy: u8,
+    },
+    /// The links from a group of nodes to all others are cut, on the real network.
+    PartitionGroups {
+        /// The nodes of the group, as a bit mask.
+        group: u8,
+        /// Whether the links into the group are cut too.
+        is_symmetric: bool,
+    },
+}
+
+impl<C, M, Q, T> ActionOf<C, M, Q, T> {
+    /// Returns the step during which a crash, a data loss or a backup occurs, or else the action itself.
+    pub fn step(&self) -> &Self {
+        match self {
+            Self::CrashDuring { action, .. }
+            | Self::LoseDataDuring { action, .. }
+            | Self::BackUpDuring { action, .. } => action,
+            _ => self,
+        }
+    }
 }
 
 /// Returns a node's display name: a, b, c and so on.
@@ -446,9 +497,19 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::Tick { node, .. }
             | ActionOf::Crash { node, .. }
             | ActionOf::LoseData { node }
-            | ActionOf::Close { node } => Some(usize::from(*node)),
-            ActionOf::CrashDuring { action, .. } => self.actor(action),
-            ActionOf::Lose { .. } | ActionOf::Partition { .. } | ActionOf::Heal { .. } => None,
+            | ActionOf::Close { node }
+            | ActionOf::BackUp { node, .. }
+            | ActionOf::Die { node }
+            | ActionOf::CutLink { to: node, .. } => Some(usize::from(*node)),
+            ActionOf::CrashDuring { action, .. }
+            | ActionOf::LoseDataDuring { action, .. }
+            | ActionOf::BackUpDuring { action, .. } => self.actor(action),
+            ActionOf::Lose { .. }
+            | ActionOf::LoseCopy { .. }
+            | ActionOf::Drop { .. }
+            | ActionOf::Partition { .. }
+            | ActionOf::PartitionGroups { .. }
+            | ActionOf::Heal { .. } => None,
         }
     }
 
@@ -459,7 +520,8 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::Call { call, .. } => self.protocol.call_name(call),
             ActionOf::Deliver { .. } => "deliver",
             ActionOf::Duplicate { .. } => "duplicate",
-            ActionOf::Lose { .. } => "lose",
+            ActionOf::Lose { .. } | ActionOf::LoseCopy { .. } => "lose",
+            ActionOf::Drop { .. } => DROP,
             ActionOf::Damage { damaged, .. } => self.protocol.damage_name(damaged),
             ActionOf::Answer { .. } => "answer",
             ActionOf::CorruptAnswer { .. } => "corrupt_answer",
@@ -472,13 +534,15 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::CrashDuring { point, .. } => self
                 .crash_points
                 .iter()
-                .chain(&[BACK_UP, DIE, CUT_LINK, LOSE_DATA, DROP, LOSE, PARTITION])
-                .find(|name| **name == split_point(point).0)
+                .find(|name| **name == point)
                 .map_or("crash", |name| name),
-            ActionOf::LoseData { .. } => "lose_data",
+            ActionOf::LoseData { .. } | ActionOf::LoseDataDuring { .. } => "lose_data",
             ActionOf::Close { .. } => "close",
-            ActionOf::Partition { .. } => "partition",
+            ActionOf::Partition { .. } | ActionOf::PartitionGroups { .. } => "partition",
             ActionOf::Heal { .. } => "heal",
+            ActionOf::BackUp { .. } | ActionOf::BackUpDuring { .. } => BACK_UP,
+            ActionOf::Die { .. } => DIE,
+            ActionOf::CutLink { .. } => CUT_LINK,
         }
     }
 
@@ -486,35 +550,14 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn text(&self, action: &Action<P>) -> String {
         let kind = self.kind(action);
         let protocol = &self.protocol;
-        match link_fault(action) {
-            Some(LinkFault::Partition {
-                group,
-                is_symmetric,
-            }) => {
-                return self.partition_text(group, is_symmetric);
-            }
-            Some(LinkFault::Remove {
-                to,
-                from,
-                message,
-                copy,
-                ..
-            }) => {
-                let link = link_text(&protocol.displayed_message(message), from, to);
-                return match copy {
-                    0 => format!("{kind} {link}"),
-                    _ => format!("{kind} {link}, copy {}", u16::from(copy) + 1),
-                };
-            }
-            None => {}
-        }
         match action {
             ActionOf::Heal { .. } if self.is_real() => kind.to_owned(),
             ActionOf::Start { node }
             | ActionOf::LoseData { node }
             | ActionOf::Close { node }
             | ActionOf::Partition { node }
-            | ActionOf::Heal { node } => at_rest_text(kind, *node, 0),
+            | ActionOf::Heal { node }
+            | ActionOf::Die { node } => at_rest_text(kind, *node, 0),
             ActionOf::Call { client, call } => {
                 let node = self.node_of(*client) as u8;
                 format!("{} at {}", protocol.call_text(call), letter(node))
@@ -547,21 +590,44 @@ impl<P: Protocol> Cluster<P> {
                 Some((text, _)) => text,
                 None => format!("{} at {}", protocol.tick_text(tick), letter(*node)),
             },
-            ActionOf::Crash { node, kept } => at_rest_text(kind, *node, *kept),
-            ActionOf::CrashDuring {
-                action: step,
-                point,
-                ..
-            } => match self.outage(action) {
-                None if self.is_real() => format!("{}, cut short: {point}", self.text(step)),
-                None => format!("{}, cut short: {kind}", self.text(step)),
-                Some(Outage::BackUpDuring(_)) => {
-                    format!("{}, between two writes: {kind}", self.text(step))
+            ActionOf::Crash { node, kept } | ActionOf::BackUp { node, kept } => {
+                at_rest_text(kind, *node, *kept)
+            }
+            ActionOf::CrashDuring { action, unsent, .. }
+            | ActionOf::LoseDataDuring { action, unsent, .. } => {
+                let mut text = format!("{}, cut short: {kind}", self.text(action));
+                if !unsent.is_empty() {
+                    let numbers = Vec::from_iter(unsent.iter().map(usize::to_string));
+                    text += &format!(", unsent outputs {}", numbers.join(" "));
                 }
-                Some(Outage::Die { node }) => at_rest_text(kind, node, 0),
-                Some(Outage::BackUp { node, kept }) => at_rest_text(kind, node, kept),
-                Some(Outage::CutLink { from, to }) => link_text(kind, from, to),
-            },
+                text
+            }
+            ActionOf::BackUpDuring { action, .. } => {
+                format!("{}, between two writes: {kind}", self.text(action))
+            }
+            ActionOf::CutLink { to, from } => link_text(kind, *from, *to),
+            ActionOf::Drop {
+                to,
+                from,
+                message,
+                copy,
+            }
+            | ActionOf::LoseCopy {
+                to,
+                from,
+                message,
+                copy,
+            } => {
+                let link = link_text(&protocol.displayed_message(message), *from, *to);
+                match copy {
+                    0 => format!("{kind} {link}"),
+                    _ => format!("{kind} {link}, copy {}", u16::from(*copy) + 1),
+                }
+            }
+            ActionOf::PartitionGroups {
+                group,
+                is_symmetric,
+            } => self.partition_text(*group, *is_symmetric),
         }
     }
 
@@ -573,13 +639,24 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::LoseData { node }
             | ActionOf::Close { node }
             | ActionOf::Partition { node }
-            | ActionOf::Heal { node } => hash(node),
+            | ActionOf::Heal { node }
+            | ActionOf::BackUp { node, .. }
+            | ActionOf::Die { node }
+            | ActionOf::CutLink { to: node, .. } => hash(node),
+            // All of these partitions share one constraint.
+            ActionOf::PartitionGroups { .. } => 0,
             ActionOf::Call { client, .. } => hash(client),
             // `keys` compares by `==`, so unequal messages do not share a constraint even if `Hash` ignores a
             // difference.
             ActionOf::Deliver { to, from, message }
             | ActionOf::Duplicate { to, from, message }
             | ActionOf::Lose { to, from, message }
+            | ActionOf::LoseCopy {
+                to, from, message, ..
+            }
+            | ActionOf::Drop {
+                to, from, message, ..
+            }
             | ActionOf::Damage {
                 to, from, message, ..
             } => hash(&(to, from, keys.number(message))),
@@ -591,7 +668,9 @@ impl<P: Protocol> Cluster<P> {
                 hash(&(node, ticket))
             }
             ActionOf::Tick { node, tick } => hash(&(node, keys.number(tick))),
-            ActionOf::CrashDuring { action, .. } => self.instance(action, keys),
+            ActionOf::CrashDuring { action, .. }
+            | ActionOf::LoseDataDuring { action, .. }
+            | ActionOf::BackUpDuring { action, .. } => self.instance(action, keys),
         }
     }
 }
@@ -608,39 +687,20 @@ pub(super) fn link_text(subject: &str, from: u8, to: u8) -> String {
     format!("{subject} {} -> {}", letter(from), letter(to))
 }
 
-/// Returns the step that a crash interrupts, or else the action itself.
-pub(super) fn step_within<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> &ActionOf<C, M, Q, T> {
-    match action {
-        ActionOf::CrashDuring { action, .. } => action,
-        _ => action,
-    }
-}
-
-/// Returns the amount that an action spends from each fault budget.
+/// Returns the amount that an action spends from each budget in [`Faults`], without the cost of an interrupted step.
 pub(super) fn cost<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Faults {
     let mut cost = Faults::default();
     match action {
-        ActionOf::CrashDuring {
-            action: inner,
-            point,
-            ..
-        } => match link_fault(action) {
-            Some(LinkFault::Remove { is_free: true, .. }) => {}
-            // A link fault is only encoded as a crash. It costs as much as the loss or the partition that it wraps.
-            Some(_) => return self::cost(inner),
-            None if split_point(point).0 == LOSE_DATA => cost.data_losses = 1,
-            None => cost.crashes = 1,
-        },
         ActionOf::Duplicate { .. } => cost.duplicates = 1,
-        ActionOf::Lose { .. } => cost.losses = 1,
+        ActionOf::Lose { .. } | ActionOf::LoseCopy { .. } => cost.losses = 1,
         ActionOf::Damage { .. } => cost.damages = 1,
         ActionOf::CorruptAnswer { .. } => cost.corrupt_answers = 1,
         ActionOf::FailQuery { .. } => cost.failed_queries = 1,
         ActionOf::FailPublish { .. } => cost.failed_publications = 1,
-        ActionOf::Crash { .. } => cost.crashes = 1,
-        ActionOf::LoseData { .. } => cost.data_losses = 1,
+        ActionOf::Crash { .. } | ActionOf::CrashDuring { .. } => cost.crashes = 1,
+        ActionOf::LoseData { .. } | ActionOf::LoseDataDuring { .. } => cost.data_losses = 1,
         ActionOf::Close { .. } => cost.closes = 1,
-        ActionOf::Partition { .. } => cost.partitions = 1,
+        ActionOf::Partition { .. } | ActionOf::PartitionGroups { .. } => cost.partitions = 1,
         ActionOf::Start { .. }
         | ActionOf::Call { .. }
         | ActionOf::Deliver { .. }
@@ -648,7 +708,12 @@ pub(super) fn cost<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Faults {
         | ActionOf::GiveUp { .. }
         | ActionOf::Publish { .. }
         | ActionOf::Tick { .. }
-        | ActionOf::Heal { .. } => {}
+        | ActionOf::Heal { .. }
+        | ActionOf::Drop { .. }
+        | ActionOf::BackUp { .. }
+        | ActionOf::BackUpDuring { .. }
+        | ActionOf::Die { .. }
+        | ActionOf::CutLink { .. } => {}
     }
     cost
 }

@@ -1,22 +1,15 @@
-//! The points at which a crash can cut a step short, and the outputs that have left by then.
+//! The points at which a fault can interrupt a step, and the outputs that have left by then.
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
 
 use concord_search::invalid::refuse;
 
 use super::Cluster;
-use super::actions::ActionOf;
+use super::actions::{Action, ActionOf};
 use super::bounds::Order;
 use super::protocol::{Effect, Protocol};
 use super::state::{Host, Writes};
 use super::transition::Step;
-
-/// The name of a crash that also erases the disk.
-pub(super) const LOSE_DATA: &str = "lose_data";
-
-/// The text between the name of a crash point and the numbers of the unsent outputs.
-const UNSENT: &str = ", unsent outputs";
 
 /// The maximum number of subsets of one step's outputs.
 const MAX_SUBSETS: usize = 1 << 16;
@@ -24,51 +17,65 @@ const MAX_SUBSETS: usize = 1 << 16;
 /// A message with its receiver, or `None` for a reply.
 type Output<'a, P> = Option<(usize, &'a <P as Protocol>::Message)>;
 
-/// The point at which a crash interrupts a step.
+/// A fault that can occur during a step.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Fault {
+    /// A crash at the point with this name.
+    Crash(&'static str),
+    /// A crash that also erases the disk.
+    DataLoss,
+    /// A backup, after which the step goes on.
+    Backup,
+}
+
+/// The point at which a fault interrupts a step.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Interruption {
     /// The number of effects that are executed before the crash.
     pub(super) effects: usize,
     /// The number of unsynced writes that survive, oldest first.
     pub(super) kept: usize,
-    /// Name of the crash point.
-    pub(super) point: &'static str,
+    pub(super) fault: Fault,
     /// The messages and replies among the executed effects that have not left, numbered from 1 in ascending order.
     pub(super) unsent: Vec<usize>,
 }
 
 impl Interruption {
-    pub(super) const fn new(effects: usize, kept: usize, point: &'static str) -> Self {
+    pub(super) const fn new(effects: usize, kept: usize, fault: Fault) -> Self {
         Interruption {
             effects,
             kept,
-            point,
+            fault,
             unsent: Vec::new(),
         }
     }
 
     /// Returns the action that interrupts the step of `action` at this point.
     pub(super) fn of<C, M, Q, T>(&self, action: ActionOf<C, M, Q, T>) -> ActionOf<C, M, Q, T> {
-        let mut point = Cow::Borrowed(self.point);
-        if !self.unsent.is_empty() {
-            let point = point.to_mut();
-            point.push_str(UNSENT);
-            for output in &self.unsent {
-                _ = write!(point, " {output}");
-            }
-        }
-        ActionOf::CrashDuring {
-            action: Box::new(action),
-            effects: self.effects as u8,
-            kept: self.kept as u8,
-            point,
+        let action = Box::new(action);
+        let effects = self.effects as u8;
+        let kept = self.kept as u8;
+        let unsent = self.unsent.clone();
+        match self.fault {
+            Fault::Crash(point) => ActionOf::CrashDuring {
+                action,
+                effects,
+                kept,
+                point: point.into(),
+                unsent,
+            },
+            Fault::DataLoss => ActionOf::LoseDataDuring {
+                action,
+                effects,
+                unsent,
+            },
+            Fault::Backup => ActionOf::BackUpDuring {
+                action,
+                effects,
+                kept,
+            },
         }
     }
-}
-
-/// Splits the `point` of an action into the name of the crash point and the numbers of the unsent outputs.
-pub(super) fn split_point(point: &str) -> (&str, &str) {
-    point.split_once(UNSENT).unwrap_or((point, ""))
 }
 
 impl<P: Protocol> Cluster<P> {
@@ -95,7 +102,7 @@ impl<P: Protocol> Cluster<P> {
                 }
             };
             let writes = Writes::of(host, &step.effects[..effects]);
-            let point = |kept| Interruption::new(effects, kept, writes.point(&self.protocol, kept));
+            let point = |kept| self.crash_at(&writes, effects, kept);
             interruptions.extend(kept.map(point));
         }
         interruptions
@@ -138,41 +145,57 @@ impl<P: Protocol> Cluster<P> {
         all
     }
 
-    /// Returns the interruption that an action encodes, or `None` if the step has no such point.
-    pub(super) fn decode_interruption(
+    /// Returns the point at which an action interrupts its step, or `None` if the step has no such point.
+    pub(super) fn interruption_by(
         &self,
         host: &Host<P>,
         step: &Step<P>,
-        (effects, kept): (usize, usize),
-        point: &str,
+        action: &Action<P>,
     ) -> Option<Interruption> {
-        if !self.is_real() {
-            let writes = Writes::of(host, step.effects.get(..effects)?);
-            let name = writes.point(&self.protocol, kept.min(writes.unsynced()));
-            return (kept <= writes.unsynced() && name == point)
-                .then(|| Interruption::new(effects, kept, name));
+        let (points, unsent) = match action {
+            ActionOf::BackUpDuring { .. } => (Self::backups_during(host, step), &[][..]),
+            ActionOf::LoseDataDuring { unsent, .. } if self.is_real() => {
+                (self.disk_outcomes(host, step, true), &unsent[..])
+            }
+            ActionOf::CrashDuring { unsent, .. } if self.is_real() => {
+                (self.disk_outcomes(host, step, false), &unsent[..])
+            }
+            &ActionOf::CrashDuring { effects, kept, .. } => {
+                let writes = Writes::of(host, step.effects.get(..effects.into())?);
+                let kept = writes.unsynced().min(kept.into());
+                (vec![self.crash_at(&writes, effects.into(), kept)], &[][..])
+            }
+            _ => return None,
+        };
+        let with_unsent = |point| Interruption {
+            unsent: unsent.to_vec(),
+            ..point
+        };
+        let mut points = points.into_iter().map(with_unsent);
+        let point = points.find(|point| point.of(action.step().clone()) == *action)?;
+        if unsent.is_empty() {
+            return Some(point);
         }
-        let (name, unsent) = split_point(point);
-        let mut points = self
-            .disk_outcomes(host, step, name == LOSE_DATA)
-            .into_iter();
-        let point = points.find(|it| (it.effects, it.kept, it.point) == (effects, kept, name))?;
-        let unsent = unsent.split_whitespace().map(|output| output.parse().ok());
-        let unsent: Vec<usize> = unsent.collect::<Option<_>>()?;
-        let queues = self.queues(step, effects);
         let suffix = |queue: &Vec<usize>| {
             let outputs = queue.iter().rev();
             outputs.take_while(|output| unsent.contains(output)).count()
         };
+        let queues = self.queues(step, point.effects);
         let is_valid = queues.iter().map(suffix).sum::<usize>() == unsent.len();
-        is_valid.then_some(Interruption { unsent, ..point })
+        is_valid.then_some(point)
+    }
+
+    /// Returns the crash after the first `effects` effects, which have made these `writes`.
+    fn crash_at(&self, writes: &Writes<'_, P>, effects: usize, kept: usize) -> Interruption {
+        let point = writes.point(&self.protocol, kept);
+        Interruption::new(effects, kept, Fault::Crash(point))
     }
 
     /// Returns one point for each number of writes that can survive: the last point of the step at which it can.
     fn disk_outcomes(&self, host: &Host<P>, step: &Step<P>, erases: bool) -> Vec<Interruption> {
         let end = step.effects.len();
         if erases {
-            return vec![Interruption::new(end, 0, LOSE_DATA)];
+            return vec![Interruption::new(end, 0, Fault::DataLoss)];
         }
         let mut points = Vec::new();
         let is_sync = |index: &usize| matches!(step.effects[*index], Effect::Sync);
@@ -180,7 +203,7 @@ impl<P: Protocol> Cluster<P> {
             let writes = Writes::of(host, &step.effects[..effects]);
             // Later points cover the case in which a sync finds all writes on the disk.
             let outcomes = writes.unsynced() + usize::from(effects == end);
-            let point = |kept| Interruption::new(effects, kept, writes.point(&self.protocol, kept));
+            let point = |kept| self.crash_at(&writes, effects, kept);
             points.extend((0..outcomes).map(point));
         }
         points
@@ -198,7 +221,7 @@ impl<P: Protocol> Cluster<P> {
         let has_written = writes.synced + interruption.kept > writes.earlier;
         if queues.is_empty() {
             // A step without outputs keeps its crash points, which are action kinds.
-            return !has_written || interruption.point == LOSE_DATA;
+            return !has_written || interruption.fault == Fault::DataLoss;
         }
         interruption.effects == step.effects.len() && interruption.unsent.is_empty()
     }
@@ -245,7 +268,7 @@ impl<P: Protocol> Cluster<P> {
         step: &'a Step<P>,
         interruption: &Interruption,
     ) -> Cow<'a, [Effect<P>]> {
-        if self.is_backup(interruption) {
+        if interruption.fault == Fault::Backup {
             return Cow::Borrowed(&step.effects);
         }
         let effects = &step.effects[..interruption.effects];

@@ -6,7 +6,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf, cost, step_within};
+use super::actions::{Action, ActionOf, cost};
 use super::bounds::{Faults, Links, Timers, node_of};
 use super::protocol::Protocol;
 use super::state::{Client, State};
@@ -68,7 +68,7 @@ impl<P: Protocol> Cluster<P> {
         {
             return None;
         }
-        let mut open = match step_within(action) {
+        let mut open = match action.step() {
             ActionOf::Call { .. } => self.with_idle_clients(state),
             _ => state.clone(),
         };
@@ -163,7 +163,7 @@ impl<P: Protocol> Cluster<P> {
         action: &Action<P>,
         is_hidden: bool,
     ) -> Option<&'static str> {
-        let step = step_within(action);
+        let step = action.step();
         let restriction = match step {
             ActionOf::Call { .. } => Some("calls"),
             ActionOf::Tick { .. } => Some("timers"),
@@ -180,9 +180,7 @@ impl<P: Protocol> Cluster<P> {
             let mut budgets = cost.named().into_iter().zip(state.left.named());
             budgets.find_map(|((name, cost), (_, left))| (cost > left).then_some(name))
         };
-        let inner = || exhausted(cost(step)).filter(|_| self.actor(step).is_some());
-        let own = exhausted(cost(action)).or_else(inner);
-        own.filter(|_| self.outage(action).is_none())
+        exhausted(cost(action)).or_else(|| exhausted(cost(step)))
     }
 }
 

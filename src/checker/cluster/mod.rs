@@ -60,6 +60,7 @@ mod outage;
 mod predicates;
 mod protocol;
 mod replica;
+pub mod saved_counterexamples;
 mod shown;
 mod state;
 mod structural;
@@ -80,6 +81,7 @@ pub type Past<P> = State<P>;
 use environment::{Environment, TIMER_MESSAGES};
 use memo::Memoized;
 use outage::Outages;
+use saved_counterexamples::{IDENTICAL_CALLS, RESERVED_POINTS};
 use shown::Audience;
 
 /// A cluster of nodes that run the protocol `P`.
@@ -100,7 +102,7 @@ pub struct Cluster<P: Protocol> {
     has_merged: AtomicBool,
     /// The number of steps whose results had their destructors audited.
     drop_audits: AtomicU32,
-    /// Nonzero if a raised `calls` bound repeats calls unchanged, as counterexamples saved by earlier releases expect.
+    /// The value of the bound [`IDENTICAL_CALLS`].
     identical_calls: u8,
     /// Whether a bound was set by name. The kinds in [`ClusterBounds::never`] may then occur, so they are optional.
     has_changed_bounds: bool,
@@ -111,8 +113,8 @@ impl<P: Protocol> Cluster<P> {
     ///
     /// # Panics
     ///
-    /// If there are more than 8 replicas, 31 crash points, 255 clients or 255 calls of one client, or if a client's
-    /// node does not exist.
+    /// If there are more than 8 replicas, 31 crash points, 255 clients or 255 calls of one client, if a client's
+    /// node does not exist, or if a crash point is named `back_up` or `lose_data`.
     #[must_use]
     pub fn new(
         protocol: P,
@@ -129,6 +131,12 @@ impl<P: Protocol> Cluster<P> {
             crash_points.len() <= 31,
             "at most 31 crash points are supported"
         );
+        for point in &crash_points {
+            assert!(
+                !RESERVED_POINTS.contains(point),
+                "`{point}` is the name of a fault, and cannot name a crash point"
+            );
+        }
         assert!(
             bounds.clients.len() <= 255,
             "at most 255 clients are supported"
@@ -334,7 +342,7 @@ impl<P: Protocol> Checkable for Cluster<P> {
         let mut changeable = self
             .bounds
             .changeable(&self.protocol, self.identical_calls > 0);
-        changeable.push(("identical_calls", Bound::number(&mut self.identical_calls)));
+        changeable.push((IDENTICAL_CALLS, Bound::number(&mut self.identical_calls)));
         changeable
             .extend((self.outages.named()).map(|(name, budget)| (name, Bound::number(budget))));
         if self.environment.is_real {

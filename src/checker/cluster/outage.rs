@@ -1,16 +1,14 @@
 //! Faults with lasting effects: backups, permanent death, one-way links and restarts after fatal errors.
 //!
-//! [`Faults`](super::Faults), [`State`] and [`ActionOf`] are exhaustive public types. These faults therefore have
-//! their budgets in the [`Cluster`], are counted in the hosts, and use [`ActionOf::CrashDuring`] with reserved points.
-
-use std::borrow::Cow;
+//! These faults have their budgets in the [`Cluster`] and are counted in the hosts, because saved counterexamples hold
+//! digests of a [`State`], whose fields must therefore stay the same.
 
 use serde::Serialize;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf};
 use super::change::{Change, CountsChange, NetworkChange};
-use super::interruption::Interruption;
+use super::interruption::{Fault, Interruption};
 use super::protocol::{Effect, Protocol};
 use super::state::{Host, State, Writes};
 use super::transition::Step;
@@ -40,24 +38,6 @@ pub(super) struct HostOutages {
     pub(super) has_failed: bool,
 }
 
-/// A lasting fault, decoded from an [`ActionOf::CrashDuring`] with a reserved crash point.
-pub(super) enum Outage<'a, P: Protocol> {
-    /// Backs up the node's disk, including the oldest `kept` of its unsynced writes.
-    BackUp {
-        node: u8,
-        kept: u8,
-    },
-    /// Takes a step, and backs up the disk between two of its writes.
-    BackUpDuring(&'a Action<P>),
-    Die {
-        node: u8,
-    },
-    CutLink {
-        from: u8,
-        to: u8,
-    },
-}
-
 impl Outages {
     pub(super) const fn named(&mut self) -> [(&'static str, &mut u8); 4] {
         [
@@ -74,20 +54,6 @@ impl HostOutages {
     pub(super) fn packed(self) -> u32 {
         let flags = u8::from(self.is_dead) << 1 | u8::from(self.has_failed) << 2;
         u32::from_le_bytes([flags, self.backups, self.restarts, self.cut_from])
-    }
-}
-
-pub(super) fn encode<C, M, Q, T>(
-    point: &'static str,
-    action: ActionOf<C, M, Q, T>,
-    effects: u8,
-    kept: u8,
-) -> ActionOf<C, M, Q, T> {
-    ActionOf::CrashDuring {
-        action: Box::new(action),
-        effects,
-        kept,
-        point: Cow::Borrowed(point),
     }
 }
 
@@ -136,28 +102,6 @@ impl<P: Protocol> Cluster<P> {
         self.outages.one_way_links > 0 && state.hosts[to].outages().cut_from >> from & 1 == 1
     }
 
-    pub(super) fn outage<'a>(&self, action: &'a Action<P>) -> Option<Outage<'a, P>> {
-        let ActionOf::CrashDuring {
-            action,
-            effects,
-            kept,
-            point,
-        } = action
-        else {
-            return None;
-        };
-        Some(match (&**point, &**action) {
-            (BACK_UP, &ActionOf::Crash { node, .. }) => Outage::BackUp { node, kept: *kept },
-            (BACK_UP, action) if self.outages.backups > 0 => Outage::BackUpDuring(action),
-            (DIE, &ActionOf::LoseData { node }) => Outage::Die { node },
-            (CUT_LINK, &ActionOf::Crash { node, .. }) => Outage::CutLink {
-                from: *effects,
-                to: node,
-            },
-            _ => return None,
-        })
-    }
-
     fn has_budget(state: &State<P>, budget: u8, spent: fn(HostOutages) -> u8) -> bool {
         let hosts = state.hosts.iter();
         budget > 0 && hosts.map(|host| spent(host.outages())).sum::<u8>() < budget
@@ -183,21 +127,23 @@ impl<P: Protocol> Cluster<P> {
         if self.outages == Outages::default() || host.outages().is_dead {
             return;
         }
-        let at_rest = ActionOf::Crash { node, kept: 0 };
         if self.may_back_up(state) && self.is_faulty(1 << node) {
             let current = host.backup_or_blank(&self.protocol, usize::from(node));
             let is_new = |kept: &usize| host.image(&self.protocol, &[], *kept) != current;
             let kept = (0..=host.unsynced().len()).filter(is_new);
-            actions.extend(kept.map(|kept| encode(BACK_UP, at_rest.clone(), 0, kept as u8)));
+            actions.extend(kept.map(|kept| ActionOf::BackUp {
+                node,
+                kept: kept as u8,
+            }));
         }
         if !host.runs() && Self::has_budget(state, self.outages.deaths, |it| it.is_dead.into()) {
-            actions.push(encode(DIE, ActionOf::LoseData { node }, 0, 0));
+            actions.push(ActionOf::Die { node });
         }
         let cuts = |it: HostOutages| it.cut_from.count_ones() as u8;
         if Self::has_budget(state, self.outages.one_way_links, cuts) {
             let is_open = |from: &u8| *from != node && !self.drops(state, *from, node);
             let senders = (0..state.hosts.len() as u8).filter(is_open);
-            actions.extend(senders.map(|from| encode(CUT_LINK, at_rest.clone(), from, 0)));
+            actions.extend(senders.map(|from| ActionOf::CutLink { to: node, from }));
         }
     }
 
@@ -208,7 +154,7 @@ impl<P: Protocol> Cluster<P> {
         let writes = effects.filter(|(_, effect)| matches!(effect, Effect::Write(_)));
         let points = writes.map(|(effects, _)| {
             let kept = Writes::of(host, &step.effects[..effects]).unsynced();
-            Interruption::new(effects, kept, BACK_UP)
+            Interruption::new(effects, kept, Fault::Backup)
         });
         let mut points: Vec<_> = points.collect();
         points.pop();
@@ -220,15 +166,11 @@ impl<P: Protocol> Cluster<P> {
         self.is_dead(state, to.into()) || self.is_cut(state, from.into(), to.into())
     }
 
-    /// Returns the state change of a lasting fault between steps, or `None` for a backup during a step.
-    pub(super) fn outage_change(
-        &self,
-        host: &Host<P>,
-        outage: &Outage<'_, P>,
-    ) -> Option<Change<P>> {
+    /// Returns the state change of a lasting fault between steps, or `None` for any other action.
+    pub(super) fn outage_change(&self, host: &Host<P>, action: &Action<P>) -> Option<Change<P>> {
         let mut outages = host.outages();
-        let (node, after, silenced) = match *outage {
-            Outage::BackUp { node, kept } => {
+        let (node, after, silenced) = match *action {
+            ActionOf::BackUp { node, kept } => {
                 let image = host.image(&self.protocol, &[], kept.into());
                 // A record that no fault erases would keep equal backups apart.
                 let blank = self.protocol.blank(node.into());
@@ -236,16 +178,16 @@ impl<P: Protocol> Cluster<P> {
                 outages.backups += 1;
                 (node, host.clone().with_backup(Some(image)), 0)
             }
-            Outage::Die { node } => {
+            ActionOf::Die { node } => {
                 outages.is_dead = true;
                 let after = host.clone().with_backup(None);
                 (node, after.wiped(&self.protocol, node.into()), u8::MAX)
             }
-            Outage::CutLink { from, to } => {
+            ActionOf::CutLink { from, to } => {
                 outages.cut_from |= 1 << from;
                 (to, host.clone(), 1 << from)
             }
-            Outage::BackUpDuring(_) => return None,
+            _ => return None,
         };
         Some(Change {
             host: Some((node.into(), after.with_outages(outages))),

@@ -10,11 +10,9 @@ use concord_search::readable;
 use serde_json::Value;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf, letter, link_text, step_within};
+use super::actions::{Action, ActionOf, letter, link_text};
 use super::departures::Departures;
-use super::link_fault::{LinkFault, link_fault};
 use super::network::Packet;
-use super::outage::Outage;
 use super::protocol::{Cause, Protocol};
 use super::state::{Host, State};
 use super::transition::packet;
@@ -174,16 +172,24 @@ impl<P: Protocol> Cluster<P> {
         packets: &mut Departures<Packet<P::Message>>,
         segments: &mut Departures<String>,
     ) -> Option<usize> {
-        let copy = match link_fault(action) {
-            Some(LinkFault::Remove { copy, .. }) => copy.into(),
-            _ => 0,
-        };
-        match step_within(action) {
+        match action.step() {
             ActionOf::Deliver { to, from, message }
             | ActionOf::Lose { to, from, message }
             | ActionOf::Damage {
                 to, from, message, ..
-            } => packets.take(&packet(*to, *from, message), copy),
+            } => packets.take(&packet(*to, *from, message), 0),
+            ActionOf::LoseCopy {
+                to,
+                from,
+                message,
+                copy,
+            }
+            | ActionOf::Drop {
+                to,
+                from,
+                message,
+                copy,
+            } => packets.take(&packet(*to, *from, message), (*copy).into()),
             ActionOf::Duplicate { to, from, message } => {
                 packets.oldest(&packet(*to, *from, message))
             }
@@ -210,7 +216,13 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::Duplicate { to, from, message } => {
                 travels(MarkKind::Repeated, to, from, message)
             }
-            ActionOf::Lose { to, from, message } => travels(MarkKind::Lost, to, from, message),
+            ActionOf::Lose { to, from, message }
+            | ActionOf::LoseCopy {
+                to, from, message, ..
+            }
+            | ActionOf::Drop {
+                to, from, message, ..
+            } => travels(MarkKind::Lost, to, from, message),
             ActionOf::Damage {
                 to, from, damaged, ..
             } => travels(MarkKind::Damaged, to, from, damaged),
@@ -231,7 +243,8 @@ impl<P: Protocol> Cluster<P> {
             },
             ActionOf::GiveUp { node, .. }
             | ActionOf::Publish { node, .. }
-            | ActionOf::Heal { node } => at(MarkKind::Local, node),
+            | ActionOf::Heal { node }
+            | ActionOf::BackUp { node, .. } => at(MarkKind::Local, node),
             ActionOf::Close { node } => at(MarkKind::Stop, node),
             ActionOf::LoseData { node } if state.hosts[usize::from(*node)].runs() => {
                 at(MarkKind::Crash, node)
@@ -239,20 +252,19 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::FailQuery { node, .. }
             | ActionOf::FailPublish { node, .. }
             | ActionOf::Partition { node }
-            | ActionOf::LoseData { node } => at(MarkKind::Fault, node),
+            | ActionOf::LoseData { node }
+            | ActionOf::Die { node }
+            | ActionOf::CutLink { to: node, .. } => at(MarkKind::Fault, node),
+            ActionOf::PartitionGroups { .. } => at(MarkKind::Fault, &0),
             ActionOf::Crash { node, .. } => at(MarkKind::Crash, node),
-            ActionOf::CrashDuring { action: inner, .. } if link_fault(action).is_some() => {
-                return self.mark(state, inner, marks);
-            }
-            ActionOf::CrashDuring { action: step, .. } => {
-                let kind = match self.outage(action) {
-                    None => MarkKind::Crash,
-                    Some(Outage::BackUp { .. } | Outage::BackUpDuring(_)) => MarkKind::Local,
-                    Some(Outage::Die { .. } | Outage::CutLink { .. }) => MarkKind::Fault,
+            ActionOf::CrashDuring { action: step, .. }
+            | ActionOf::LoseDataDuring { action: step, .. }
+            | ActionOf::BackUpDuring { action: step, .. } => {
+                self.mark(state, step, marks);
+                let kind = match action {
+                    ActionOf::BackUpDuring { .. } => MarkKind::Local,
+                    _ => MarkKind::Crash,
                 };
-                if matches!(self.outage(action), None | Some(Outage::BackUpDuring(_))) {
-                    self.mark(state, step, marks);
-                }
                 match self.actor(step) {
                     Some(node) => at(kind, &(node as u8)),
                     None => return,

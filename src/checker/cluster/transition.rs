@@ -8,13 +8,12 @@ use concord_search::drops::try_drop;
 use concord_search::invalid::ENDLESS;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf, cost, step_within};
+use super::actions::{Action, ActionOf, cost};
 use super::bounds::{Links, Order, Publications};
 use super::change::{Change, CountsChange, CrashUpdate, NetworkChange};
-use super::interruption::{Interruption, LOSE_DATA};
-use super::link_fault::{SPLIT, link_fault};
+use super::interruption::{Fault, Interruption};
+use super::link_fault::SPLIT;
 use super::network::{Network, Packet, Timer};
-use super::outage::{BACK_UP, Outage};
 use super::protocol::{Cause, Effect, Event, Protocol, Seen, token};
 use super::state::{Client, Host, State, StepEnd, Writes};
 
@@ -135,13 +134,9 @@ impl<P: Protocol> Cluster<P> {
         workload: Workload,
     ) -> Option<State<P>> {
         if let Some(busy) = self.busy_node(last)
-            && !matches!(step_within(action), ActionOf::Tick { node, .. } if *node == busy)
+            && !matches!(action.step(), ActionOf::Tick { node, .. } if *node == busy)
         {
             return None;
-        }
-        // Outages and link faults are encoded as `CrashDuring`, so they must be handled before the crashes below.
-        if let Some(outage) = self.outage(action) {
-            return self.execute_outage(last, action, &outage, workload);
         }
         if self.actor(action).is_none() {
             if !self.may_befall(last, action) {
@@ -155,17 +150,26 @@ impl<P: Protocol> Cluster<P> {
                 let change = self.at_rest(host, action)?;
                 self.apply(last, change, self.at_rest_cause(action).as_ref(), &[])
             }
-            ActionOf::CrashDuring {
-                action,
-                effects,
-                kept,
-                point,
-            } => {
-                let step = self.step_in(last, action, workload)?;
+            ActionOf::BackUp { node, .. }
+            | ActionOf::Die { node }
+            | ActionOf::CutLink { to: node, .. } => {
+                let host = last.hosts.get(usize::from(*node))?;
+                let mut enabled = Vec::new();
+                self.outage_actions(last, *node, &mut enabled);
+                if !enabled.contains(action) {
+                    return None;
+                }
+                let change = self.outage_change(host, action)?;
+                self.apply(last, change, self.at_rest_cause(action).as_ref(), &[])
+            }
+            ActionOf::BackUpDuring { .. } if !self.may_back_up(last) => None,
+            ActionOf::CrashDuring { action: inner, .. }
+            | ActionOf::LoseDataDuring { action: inner, .. }
+            | ActionOf::BackUpDuring { action: inner, .. } => {
+                let step = self.step_in(last, inner, workload)?;
                 let host = &last.hosts[step.node];
-                let place = (usize::from(*effects), usize::from(*kept));
-                let interruption = self.decode_interruption(host, &step, place, point)?;
-                let change = self.cut_short(host, action, &step, &interruption);
+                let interruption = self.interruption_by(host, &step, action)?;
+                let change = self.cut_short(host, inner, &step, &interruption);
                 let executed = self.executed(&step, &interruption);
                 self.apply(last, change, Some(&step.cause), &executed)
             }
@@ -177,38 +181,11 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    fn execute_outage(
-        &self,
-        last: &State<P>,
-        action: &Action<P>,
-        outage: &Outage<'_, P>,
-        workload: Workload,
-    ) -> Option<State<P>> {
-        if let Outage::BackUpDuring(inner) = *outage {
-            let step = self
-                .step_in(last, inner, workload)
-                .filter(|_| self.may_back_up(last))?;
-            let host = &last.hosts[step.node];
-            let mut points = Self::backups_during(host, &step).into_iter();
-            let point = points.find(|point| point.of(inner.clone()) == *action)?;
-            let change = self.cut_short(host, inner, &step, &point);
-            return self.apply(last, change, Some(&step.cause), &step.effects);
-        }
-        let node = self.actor(action).filter(|node| *node < last.hosts.len())?;
-        let mut enabled = Vec::new();
-        self.outage_actions(last, node as u8, &mut enabled);
-        if !enabled.contains(action) {
-            return None;
-        }
-        let change = self.at_rest(&last.hosts[node], action)?;
-        self.apply(last, change, self.at_rest_cause(action).as_ref(), &[])
-    }
-
     /// Returns the [`Cause`] of a crash between steps, a data loss or a death, or `None` for any other action.
     pub(super) fn at_rest_cause(&self, action: &Action<P>) -> Option<Cause<P>> {
-        match (action, self.outage(action)) {
-            (ActionOf::LoseData { .. }, _) | (_, Some(Outage::Die { .. })) => Some(Cause::DataLoss),
-            (ActionOf::Crash { .. }, _) => Some(Cause::Crash),
+        match action {
+            ActionOf::LoseData { .. } | ActionOf::Die { .. } => Some(Cause::DataLoss),
+            ActionOf::Crash { .. } => Some(Cause::Crash),
             _ => None,
         }
     }
@@ -252,7 +229,29 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::Lose { to, from, message } => {
                 change.traffic.taken = Some(packet(*to, *from, message));
             }
+            ActionOf::LoseCopy {
+                to,
+                from,
+                message,
+                copy,
+            }
+            | ActionOf::Drop {
+                to,
+                from,
+                message,
+                copy,
+            } => {
+                change.traffic.taken = Some(packet(*to, *from, message));
+                change.traffic.copy = *copy;
+            }
             ActionOf::Partition { node } => change.tally.isolates = 1 << node,
+            ActionOf::PartitionGroups {
+                group,
+                is_symmetric,
+            } => {
+                change.traffic.cuts = self.partition_cuts(*group, *is_symmetric);
+                change.tally.isolates = SPLIT;
+            }
             ActionOf::Heal { .. } if self.is_real() => {
                 change.traffic.heals = u64::MAX;
                 change.tally.heals = SPLIT;
@@ -260,17 +259,11 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::Heal { node } => change.tally.heals = 1 << node,
             _ => {}
         }
-        if let Some(fault) = link_fault(action) {
-            self.apply_link_fault(&fault, &mut change);
-        }
         change
     }
 
-    /// Returns the change made by a crash between steps or by a data loss, or `None` if the action is not enabled.
+    /// Returns the change made by a fault of a node between its steps, or `None` if the action is not enabled.
     pub(super) fn at_rest(&self, host: &Host<P>, action: &Action<P>) -> Option<Change<P>> {
-        if let Some(outage) = self.outage(action) {
-            return self.outage_change(host, &outage);
-        }
         let (node, after, strikes) = match (action, &host.machine) {
             (ActionOf::LoseData { node }, None) => (
                 *node,
@@ -293,7 +286,7 @@ impl<P: Protocol> Cluster<P> {
                 let bit = self.struck_bit("crash");
                 (*node, after, CrashUpdate::AtRest { is_busy, bit })
             }
-            _ => return None,
+            _ => return self.outage_change(host, action),
         };
         Some(Change {
             host: Some((usize::from(node), after)),
@@ -362,31 +355,30 @@ impl<P: Protocol> Cluster<P> {
         step: &Step<P>,
         interruption: &Interruption,
     ) -> Change<P> {
-        if self.is_backup(interruption) {
-            let effects = &step.effects[..interruption.effects];
-            // A backup does not stop the node: the whole step runs, and only the copy ends at the interruption.
-            let mut change = self.whole(host, action, step);
-            change.host = change.host.map(|(node, after)| {
-                let mut outages = after.outages();
-                outages.backups += 1;
-                let image = host.image(&self.protocol, effects, interruption.kept);
-                (node, after.with_backup(Some(image)).with_outages(outages))
-            });
-            return change;
+        let crash = |bit| {
+            let end = StepEnd::Crashed(interruption.kept);
+            let effects = self.executed(step, interruption);
+            let mut change =
+                self.conclude(host, action, step, &effects, end, CrashUpdate::During(bit));
+            change.tally.cost.crashes += 1;
+            change
+        };
+        match interruption.fault {
+            Fault::Crash(point) => crash(self.struck_bit(point)),
+            Fault::DataLoss => self.erasing(crash(0)),
+            Fault::Backup => {
+                let effects = &step.effects[..interruption.effects];
+                // A backup does not stop the node: the whole step runs, and only the copy ends at the interruption.
+                let mut change = self.whole(host, action, step);
+                change.host = change.host.map(|(node, after)| {
+                    let mut outages = after.outages();
+                    outages.backups += 1;
+                    let image = host.image(&self.protocol, effects, interruption.kept);
+                    (node, after.with_backup(Some(image)).with_outages(outages))
+                });
+                change
+            }
         }
-        let strikes = CrashUpdate::During(self.struck_bit(interruption.point));
-        let end = StepEnd::Crashed(interruption.kept);
-        let effects = self.executed(step, interruption);
-        let mut change = self.conclude(host, action, step, &effects, end, strikes);
-        change.tally.cost.crashes += 1;
-        if self.is_real() && interruption.point == LOSE_DATA {
-            return self.erasing(change);
-        }
-        change
-    }
-
-    pub(super) fn is_backup(&self, interruption: &Interruption) -> bool {
-        self.outages.backups > 0 && interruption.point == BACK_UP
     }
 
     /// Returns the state change of a step that executes `effects` and then ends as `end` says. After a crash, `effects`
@@ -809,7 +801,15 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::CrashDuring { .. }
             | ActionOf::LoseData { .. }
             | ActionOf::Partition { .. }
-            | ActionOf::Heal { .. } => false,
+            | ActionOf::Heal { .. }
+            | ActionOf::LoseDataDuring { .. }
+            | ActionOf::BackUp { .. }
+            | ActionOf::BackUpDuring { .. }
+            | ActionOf::Die { .. }
+            | ActionOf::CutLink { .. }
+            | ActionOf::Drop { .. }
+            | ActionOf::LoseCopy { .. }
+            | ActionOf::PartitionGroups { .. } => false,
         }
     }
 
@@ -833,7 +833,6 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Returns the node that handles an enabled action and the cause of its step, or `None` if no node handles it.
-    #[doc(hidden)]
     pub fn cause(&self, state: &State<P>, action: &Action<P>) -> Option<(usize, Cause<P>)> {
         let (node, event) = match action {
             ActionOf::Start { node } => return Some((usize::from(*node), Cause::Start)),
@@ -886,7 +885,15 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::CrashDuring { .. }
             | ActionOf::LoseData { .. }
             | ActionOf::Partition { .. }
-            | ActionOf::Heal { .. } => return None,
+            | ActionOf::Heal { .. }
+            | ActionOf::LoseDataDuring { .. }
+            | ActionOf::BackUp { .. }
+            | ActionOf::BackUpDuring { .. }
+            | ActionOf::Die { .. }
+            | ActionOf::CutLink { .. }
+            | ActionOf::Drop { .. }
+            | ActionOf::LoseCopy { .. }
+            | ActionOf::PartitionGroups { .. } => return None,
         };
         Some((usize::from(node), Cause::Event(event)))
     }

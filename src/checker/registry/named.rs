@@ -20,6 +20,7 @@ use concord_search::watch::Working;
 use serde_json::Value;
 
 use super::{Budget, CheckOptions, Reduction, Variant, VariantOf};
+use crate::cluster::saved_counterexamples::implied_bound;
 use crate::engine::backend::Backend;
 use crate::engine::check::Check;
 use crate::engine::findings::{Job, Outcome};
@@ -464,12 +465,9 @@ impl Named {
                     .iter()
                     .all(|known| known.name != NO_DEADLOCK);
             let changes = differences(&source.configured(&settings));
-            // Clusters without the bound `backups` are from releases whose added calls were identical.
-            let is_earlier = found.bounds.contains_key("failed_publications")
-                && !found.bounds.contains_key("backups");
-            if is_earlier && changes.contains_key("calls") {
-                settings.bounds.push(("identical_calls".to_owned(), 1));
-            }
+            settings
+                .bounds
+                .extend(implied_bound(&found.bounds, &changes));
             // A model lists these bounds only if they are positive, so they are not among the differences.
             for name in [OVERTAKEN, NO_COMPARISONS] {
                 if let Some(count) = found.bounds.get(name).and_then(|it| it.as_u64()) {

@@ -99,14 +99,14 @@ fn delivered(action: &Action<Adapter>) -> Option<Packet<Message>> {
 }
 
 /// Returns the message that an action removes without delivering it and without spending a budget.
-fn dropped(model: &Model, action: &Action<Adapter>) -> Option<Packet<Message>> {
-    let ActionOf::CrashDuring { action: loss, .. } = action else {
+fn dropped(action: &Action<Adapter>) -> Option<Packet<Message>> {
+    let ActionOf::Drop {
+        to, from, message, ..
+    } = action.clone()
+    else {
         return None;
     };
-    let ActionOf::Lose { to, from, message } = (**loss).clone() else {
-        return None;
-    };
-    (model.kind_of(action) == "drop").then_some(Packet { to, from, message })
+    Some(Packet { to, from, message })
 }
 
 fn copies(state: &State, packet: &Packet<Message>) -> usize {
@@ -148,7 +148,7 @@ impl Replay {
                 Some(packet) => {
                     surplus.contains(&packet) && (is_urgent || copies(merged, &packet) == 0)
                 }
-                None => dropped(&self.model, action).is_some_and(|it| surplus.contains(&it)),
+                None => dropped(action).is_some_and(|it| surplus.contains(&it)),
             };
             let mut actions = Vec::new();
             self.model.actions(&self.state, &mut actions);

@@ -58,12 +58,7 @@ pub(crate) fn times(model: &Model, states: &[State], actions: &[Action<Adapter>]
         for started in &running {
             require(now, started.at, -i128::from(timing.deadline(started.clock)));
         }
-        let (step, copy) = match action {
-            ActionOf::CrashDuring {
-                action, effects, ..
-            } => (&**action, usize::from(*effects)),
-            _ => (action, 0),
-        };
+        let step = action.step();
         if let ActionOf::Tick {
             node,
             tick: Tick::Timeout(name),
@@ -77,12 +72,25 @@ pub(crate) fn times(model: &Model, states: &[State], actions: &[Action<Adapter>]
             running.retain(|started| !started.clock.is_timer(node, &name));
         }
         match step {
-            ActionOf::Deliver { to, from, message } => {
+            ActionOf::Deliver { to, from, message } | ActionOf::Lose { to, from, message } => {
                 remove(&mut running, Clock::message(*from, *to, message), 0)
             }
-            ActionOf::Lose { to, from, message } => {
-                remove(&mut running, Clock::message(*from, *to, message), copy)
+            ActionOf::LoseCopy {
+                to,
+                from,
+                message,
+                copy,
             }
+            | ActionOf::Drop {
+                to,
+                from,
+                message,
+                copy,
+            } => remove(
+                &mut running,
+                Clock::message(*from, *to, message),
+                (*copy).into(),
+            ),
             _ => {}
         }
         // A first start that makes a random choice is a step, but may have happened earlier.

@@ -276,6 +276,7 @@ fn crash_between_reply_and_sync_violates_durability() {
         effects: 2,
         kept: 0,
         point: "crash".into(),
+        unsent: Vec::new(),
     };
     assert_violated_by(protocol, &[crash]);
 }
@@ -345,6 +346,7 @@ fn crash_after_a_write_keeps_the_write_and_aborts_the_step() {
         effects: 1,
         kept: 1,
         point: "crash_value".into(),
+        unsent: Vec::new(),
     };
     assert_eq!(model.kind_of(&crash), "crash_value");
     let state = run(&model, &[crash]);
@@ -684,6 +686,7 @@ fn actions_render_as_text_and_json() {
         effects: 1,
         kept: 1,
         point: "crash_value".into(),
+        unsent: Vec::new(),
     };
     assert_eq!(model.describe(&crash), "set 1 at a, cut short: crash_value");
     assert_eq!(

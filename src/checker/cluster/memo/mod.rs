@@ -313,8 +313,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             let unreduced = (machine.is_reduced).then(|| Arc::new(after.clone().watched(node)));
             let after = self.parts.number_host(protocol, node, after, machine);
             changes.push((self.parts.host(node), NewValue::Value(after)));
-            let is_whole = !matches!(action, ActionOf::CrashDuring { .. });
-            if step.is_some() && is_whole && self.has_interruptions() {
+            if step.is_some() && interruption.is_none() && self.has_interruptions() {
                 later = Some(self.ask(Computation::Crashes(number), machine));
             }
             let added = Event {

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use concord_checker::Check;
-use concord_checker::cluster::{Cluster, Order, Timers};
+use concord_checker::cluster::{Cause, Cluster, Effect, Order, Protocol as _, Seen, Timers};
 
-use crate::cluster::Call;
+use crate::cluster::{Adapter, Call};
 use crate::json::Json;
 use crate::properties::{self, Features};
 use crate::table::Table;
@@ -40,4 +40,15 @@ pub fn simplified_check(
         bounds.timers = Timers::AfterOwnDelivery;
     }
     properties::check_of(Cluster::new(nodes, bounds, |_| Vec::new()), features)
+}
+
+impl Adapter {
+    /// Returns whether a step would have answered a call, had a crash not cut it short after its write.
+    pub(crate) fn would_reply(&self, seen: &Seen<'_, Self>, id: u32) -> bool {
+        let mut effects = Vec::new();
+        if let (Cause::Event(event), Some(before)) = (seen.cause, seen.before) {
+            self.step(&mut before.clone(), event.clone(), &mut effects);
+        }
+        (effects.iter()).any(|it| matches!(it, Effect::Reply { token, .. } if *token == id))
+    }
 }
