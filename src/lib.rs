@@ -92,5 +92,6 @@ pub mod reports {
     pub use concord_search::counterexample::rerun::{Rerun, RerunVerdict};
     pub use concord_search::error::SearchError;
     pub use concord_search::omission::Omission;
+    pub use concord_search::restriction::Restriction;
     pub use concord_search::sampling::Sampling;
 }

@@ -175,7 +175,7 @@ fn checker_folders_import_only_from_lower_layers() {
         "registry",
     ];
     // `compat` is imported only to re-export its items under their old paths.
-    const SHARED: [&str; 4] = ["compat", "Check", "Path", "restriction"];
+    const SHARED: [&str; 3] = ["compat", "Check", "Path"];
     for (at, layer) in LAYERS.iter().enumerate() {
         let folder = root("src/checker").join(layer);
         for (path, text) in sources(&folder) {

@@ -11,6 +11,7 @@ use concord_checker::registry::{Budget, Precompiled, VariantOf};
 use concord_search::model::{
     self, Bound, Bounds, COMPARISON_HINT, Checkable, Claim, Mark, MarkKind, Stated,
 };
+use concord_search::restriction::Restriction;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -187,8 +188,9 @@ impl<P: Pair> Checkable for Lockstep<P> {
         [&["start"], P::KINDS].concat()
     }
 
-    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
-        self.comparisons.restrictions(P::RESTRICTIONS)
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
+        let texts = self.comparisons.restrictions(P::RESTRICTIONS);
+        texts.into_iter().map(Into::into).collect()
     }
 
     fn kind_of(&self, action: &Self::Action) -> &'static str {

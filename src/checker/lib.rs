@@ -54,7 +54,6 @@ pub mod laws;
 pub mod processes;
 #[cfg(feature = "registry")]
 pub mod registry;
-pub mod restriction;
 
 pub use engine::check::Check;
 pub use engine::checked::{Checked, Path};

@@ -15,6 +15,7 @@ use concord_search::diagnostics::AuditReport;
 use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
 use concord_search::model::{Kind, Verdict};
 use concord_search::readable;
+use concord_search::restriction;
 use concord_search::sampling::Sampling;
 use concord_search::watch::Working;
 use serde_json::Value;
@@ -447,7 +448,7 @@ impl RandomWalks {
             (
                 "restrictions",
                 sampled
-                    .map(|it| it.restrictions.join("; "))
+                    .map(|it| restriction::join(&it.restrictions))
                     .unwrap_or_default(),
             ),
         ] {

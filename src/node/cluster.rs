@@ -14,6 +14,7 @@ use concord_logs::history::Model as DataType;
 use concord_search::model::{Deepening, Mark, MarkKind};
 use concord_search::omission::Omission;
 use concord_search::readable;
+use concord_search::restriction::Restriction;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -602,7 +603,7 @@ impl Protocol for Adapter {
         self.scenario.bounds()
     }
 
-    fn restrictions(&self) -> Vec<String> {
+    fn restrictions(&self) -> Vec<Restriction> {
         self.scenario.restrictions(self.table.has_durations())
     }
 

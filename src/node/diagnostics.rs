@@ -9,6 +9,7 @@ use concord_search::diagnostics::{self, AuditReport};
 use concord_search::invalid::abort_check;
 use concord_search::limits::{Limits, Progress};
 use concord_search::model::Bounds;
+use concord_search::restriction::Restriction;
 use serde_json::json;
 
 use crate::audit::{self, Audit, IsRequired};
@@ -121,7 +122,7 @@ impl Diagnostics {
 }
 
 impl diagnostics::Diagnostics for Diagnostics {
-    fn restrictions(&self) -> Vec<String> {
+    fn restrictions(&self) -> Vec<Restriction> {
         Vec::from_iter(self.table.id_restriction())
     }
 

@@ -8,8 +8,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use concord_checker::cluster::letter;
-use concord_checker::restriction;
 use concord_search::invalid::abort_check;
+use concord_search::restriction::Restriction;
 use concord_search::simulator::Activity;
 use foldhash::HashMap;
 use foldhash::fast::RandomState;
@@ -167,9 +167,9 @@ impl Table {
     }
 
     /// Returns the restriction on the order of fresh ids, if any node has drawn one.
-    pub fn id_restriction(&self) -> Option<String> {
+    pub fn id_restriction(&self) -> Option<Restriction> {
         let has_ids = self.memo().states.values().any(|state| state.fresh_ids > 0);
-        has_ids.then(|| restriction::ONE_ID_ORDER.to_owned())
+        has_ids.then_some(Restriction::OneIdOrder)
     }
 
     /// Returns the text of a message in counterexamples.

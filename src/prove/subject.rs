@@ -119,7 +119,7 @@ impl Subject for Registered {
         // A proof can be stopped before its search has ended.
         let stopped = |_| Assurance::new(Default::default(), Comparison::Exact);
         if let Some(mut assurance) = report.assurance.clone().or(report.stop.map(stopped)) {
-            assurance.restrictions.clone_from(&report.restrictions);
+            assurance.restrictions = report.restrictions.iter().map(Into::into).collect();
             assurance.warnings.clone_from(&report.warnings);
             assurance.induction = Some(report.induction.clone());
             observer.finished(&assurance);

@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::fingerprint::Hashing;
 use super::proof::{Induction, Proof};
 use super::readable;
+use super::restriction::{self, Restriction};
 use super::sampling::Sampling;
 
 /// The bounds on the faults of a cluster.
@@ -49,7 +50,7 @@ pub struct Assurance {
     /// Remarks that cannot hide a wrong verdict, such as a doubt about a waiver.
     pub warnings: Vec<String>,
     /// The restrictions that make the model smaller than the real system, such as a bound on timers.
-    pub restrictions: Vec<String>,
+    pub restrictions: Vec<Restriction>,
     /// The names of the omissions that the check would have had if its incomplete search had been complete.
     #[serde(skip)]
     pub pending: Vec<String>,
@@ -154,7 +155,7 @@ impl Assurance {
     /// Returns the line that lists the restrictions, or `None` if there are none.
     #[must_use]
     pub fn restrictions_line(&self) -> Option<String> {
-        let line = || format!("restrictions: {}", self.restrictions.join("; "));
+        let line = || format!("restrictions: {}", restriction::join(&self.restrictions));
         (!self.restrictions.is_empty()).then(line)
     }
 }

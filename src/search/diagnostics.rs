@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::error::SearchError;
 use super::limits::{Limits, Notice, Progress};
 use super::model::Description;
+use crate::restriction::Restriction;
 
 type Bounds = serde_json::Map<String, Value>;
 
@@ -35,7 +36,7 @@ pub trait Diagnostics: Send + Sync {
     fn early_growth(&self, bounds: &Bounds, progress: &Progress) -> Option<String>;
 
     /// Returns the restrictions that only the steps so far reveal.
-    fn restrictions(&self) -> Vec<String> {
+    fn restrictions(&self) -> Vec<Restriction> {
         Vec::new()
     }
 

@@ -46,6 +46,7 @@ pub mod proof;
 pub mod properties;
 pub mod readable;
 pub mod reads;
+pub mod restriction;
 pub mod sampling;
 pub mod signature;
 pub mod simulator;

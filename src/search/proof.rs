@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::limits::Limits;
 use crate::readable::counted;
+use crate::restriction::Restriction;
 use crate::simulator::Activity;
 
 /// The method by which the properties of nodes are checked. Every other model is searched.
@@ -116,7 +117,7 @@ pub enum Attempt {
     /// The attempt is undecided after this much time.
     Paused(Duration),
     /// The properties hold under these restrictions, which replace those of the model.
-    Proved(Proof, Vec<String>),
+    Proved(Proof, Vec<Restriction>),
     /// The attempt has ended for this reason. The properties may or may not hold.
     Failed(String),
 }

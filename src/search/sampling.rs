@@ -5,6 +5,7 @@ use std::fmt::{self, Display};
 use serde::Serialize;
 
 use crate::readable::counted;
+use crate::restriction::{self, Restriction};
 
 /// The random walks of a simulation. They can find violations, but prove nothing.
 ///
@@ -31,7 +32,7 @@ pub struct Sampling {
     /// The number of walks in which a bound left a property undecided.
     pub undecided: u64,
     /// The ways in which the walks are gentler than reality.
-    pub restrictions: Vec<String>,
+    pub restrictions: Vec<Restriction>,
     /// The properties that no walk has checked.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unchecked: Vec<String>,
@@ -82,7 +83,7 @@ impl Sampling {
         let line = || {
             format!(
                 "restrictions of the walks: {}",
-                self.restrictions.join("; ")
+                restriction::join(&self.restrictions)
             )
         };
         (!self.restrictions.is_empty()).then(line)

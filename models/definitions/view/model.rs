@@ -11,6 +11,7 @@ use concord_checker::Check;
 use concord_checker::cluster::letter;
 use concord_search::model::{Bound, Bounds, Checkable, Claim, Lane, Mark};
 use concord_search::panics::catch_panic;
+use concord_search::restriction::Restriction;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 use stateright::Model;
@@ -230,12 +231,12 @@ impl<M: Observable> Checkable for Observed<M> {
         faults
     }
 
-    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
-        let mut restrictions = Vec::from_iter(self.properties.restriction());
+    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
+        let mut restrictions = Vec::from_iter(self.properties.restriction().map(Into::into));
         let initial = self.inner.init_states();
         if !initial.iter().all(|state| self.inner.is_current(state)) {
             restrictions
-                .push("every node runs the current release, with its usual settings".to_owned());
+                .push("every node runs the current release, with its usual settings".into());
         }
         restrictions.extend(self.inner.restrictions(occurred));
         restrictions

@@ -4,6 +4,7 @@ use std::fmt::{self, Debug};
 
 use concord_checker::Check;
 use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Mark};
+use concord_search::restriction::Restriction;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 use stateright::Model;
@@ -214,10 +215,10 @@ impl<W: World> Checkable for Explored<W> {
         true
     }
 
-    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
         let mut restrictions = self.schedule.restrictions(&self.setup);
         restrictions.extend(self.setup.comparisons.restrictions(W::RESTRICTIONS));
-        restrictions
+        restrictions.into_iter().map(Into::into).collect()
     }
 
     fn describe(&self, action: &W::Action) -> String {

@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use concord_search::fingerprint::hash;
 use concord_search::model::{Bound, Deepening};
+use concord_search::restriction::Restriction;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter};
@@ -11,7 +12,6 @@ use super::bounds::{Links, Order, Publications, Timers};
 use super::network::Timer;
 use super::protocol::Protocol;
 use super::state::State;
-use crate::restriction;
 
 /// The name of the bound on the messages of one timer on one link.
 pub(super) const TIMER_MESSAGES: &str = "timer_messages";
@@ -152,17 +152,12 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Returns the ways in which the cluster is gentler than a real one, given which action kinds `occurred`.
-    pub(super) fn network_restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
+    pub(super) fn network_restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
         let bounds = &self.bounds;
         let has_timers = self.protocol.timer_names().into_iter().any(occurred);
         let is_simplified = !self.is_real() && occurred("deliver");
         let crashes = bounds.faults.crashes > 0;
         let max = self.environment.timer_messages;
-        let plural = if max == 1 { "" } else { "s" };
-        let throttled = format!(
-            "at most {max} message{plural} {}",
-            restriction::TIMER_MESSAGES
-        );
         // A resumed search may not repeat a merge.
         let may_merge = is_simplified
             && bounds.order == Order::Unordered
@@ -174,41 +169,41 @@ impl<P: Protocol> Cluster<P> {
                 self.may_crash_at_first_start(sender) && self.before_first_start(sender).is_none()
             });
         let restrictions = [
-            (has_timers && max > 0, &*throttled),
+            (has_timers && max > 0, Restriction::TimerMessages { max }),
             (
                 has_timers && bounds.timers == Timers::AfterOwnDelivery,
-                "timers wait for their node's messages",
+                "timers wait for their node's messages".into(),
             ),
             (
                 has_timers && bounds.timers == Timers::AfterDelivery,
-                "timers wait for all messages",
+                "timers wait for all messages".into(),
             ),
             (
                 may_merge || self.has_merged.load(Ordering::Relaxed),
-                restriction::MERGED_MESSAGES,
+                Restriction::MergedMessages,
             ),
             (
                 bounds.links == Links::InTurn && bounds.replicas > 2,
-                "links deliver in turn",
+                "links deliver in turn".into(),
             ),
             (
                 bounds.publications == Publications::AtOnce && self.protocol.has_publications(),
-                "atomic publications",
+                "atomic publications".into(),
             ),
-            (is_simplified && crashes, restriction::ATOMIC_SENDS),
+            (is_simplified && crashes, Restriction::AtomicSends),
             (
                 is_simplified && occurred("partition"),
-                restriction::SINGLE_NODE_PARTITIONS,
+                Restriction::SingleNodePartitions,
             ),
             (
                 is_simplified && (crashes || occurred("partition")),
-                restriction::LOSSLESS_FAULTS,
+                Restriction::LosslessFaults,
             ),
-            (self.is_real() && crashes, restriction::ATOMIC_WRITES),
-            (has_atomic_start, restriction::ATOMIC_START),
+            (self.is_real() && crashes, Restriction::AtomicWrites),
+            (has_atomic_start, Restriction::AtomicStart),
         ];
-        let applying = restrictions.iter().filter(|(applies, _)| *applies);
-        applying.map(|(_, text)| (*text).to_owned()).collect()
+        let applying = restrictions.into_iter().filter(|(applies, _)| *applies);
+        applying.map(|(_, restriction)| restriction).collect()
     }
 }
 

@@ -43,6 +43,7 @@ use concord_search::model::{
 };
 use concord_search::omission::Omission;
 use concord_search::readable;
+use concord_search::restriction::Restriction;
 use serde_json::Value;
 use stateright::{Model, Path, Property};
 
@@ -351,7 +352,7 @@ impl<P: Protocol> Checkable for Cluster<P> {
         changeable
     }
 
-    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
+    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
         let mut restrictions = self.network_restrictions(occurred);
         restrictions.extend(self.protocol.restrictions());
         restrictions

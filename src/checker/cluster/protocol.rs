@@ -8,6 +8,7 @@ use std::time::Duration;
 use concord_search::model::{Deepening, Mark, short_type_name};
 use concord_search::omission::Omission;
 use concord_search::readable;
+use concord_search::restriction::Restriction;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -367,7 +368,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
 
     /// Returns the protocol's own restrictions, which are printed with the verdict.
     #[doc(hidden)]
-    fn restrictions(&self) -> Vec<String> {
+    fn restrictions(&self) -> Vec<Restriction> {
         Vec::new()
     }
 

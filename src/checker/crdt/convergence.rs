@@ -548,7 +548,7 @@ impl<R: Replicated + 'static> Convergence<R> {
 
     /// Returns a restriction for each kind of step that the search does not take.
     #[must_use]
-    pub fn walk_only_steps(&self) -> Vec<String> {
+    pub fn walk_only_steps(&self) -> Vec<Restriction> {
         self.options.restrictions()
     }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use concord_search::model::{Condition, Predicate, Premise};
 use concord_search::omission::Omission;
 use concord_search::readable::counted;
+use concord_search::restriction::Restriction;
 
 use super::action::Kind;
 use super::bounds::{Bounds, DUPLICATES, Delivery};
@@ -16,21 +17,20 @@ use super::properties::{CONVERGES, comparable};
 use super::reduction::{are_deliverable, reaches};
 use super::spec::SpecificationInfo;
 use super::state::State;
-use crate::restriction;
 
 /// The message of the omission for a check that has compared only sequential updates.
 pub(super) const NO_CONCURRENCY: &str = "concurrent updates were never compared; allow two operations that change the value, and enough syncs to exchange them";
 
 /// Returns the ways in which the model is smaller than a real system.
-pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
+pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<Restriction> {
     let mut bounds = model.bounds;
     let limits = bounds.numbers().into_iter().skip(1);
     let limits = limits.filter(|(_, count)| **count > 0);
     let limits = limits.map(|(name, count)| counted(*count, name.trim_end_matches('s')));
     let limits = format!("at most {}", Vec::from_iter(limits).join(", "));
-    let mut restrictions = Vec::from_iter((bounds.operations > 0).then_some(limits));
+    let mut restrictions = Vec::from_iter((bounds.operations > 0).then(|| limits.into()));
     restrictions.extend(network_restrictions(&bounds, &model.specifications));
-    restrictions.push(restriction::EVERY_READ.to_owned());
+    restrictions.push(Restriction::EveryRead);
     restrictions.extend(model.options.restrictions());
     restrictions
 }
@@ -39,35 +39,35 @@ pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
 pub(super) fn network_restrictions(
     bounds: &Bounds,
     specifications: &[SpecificationInfo],
-) -> Vec<String> {
+) -> Vec<Restriction> {
     let allows = |kind: Kind| kind.budget(bounds) > 0;
     let delivery = bounds.delivery;
     let has_gaps = delivery.has_gaps();
     let uses_visibility = specifications.iter().any(|it| it.uses_visibility);
     let restrictions = [
-        (delivery == Delivery::Causal, restriction::CAUSAL_DELIVERY),
-        (delivery == Delivery::PerSender, restriction::FIFO_DELIVERY),
-        (delivery == Delivery::Never, restriction::ONLY_SYNCS),
+        (delivery == Delivery::Causal, Restriction::CausalDelivery),
+        (delivery == Delivery::PerSender, Restriction::FifoDelivery),
+        (delivery == Delivery::Never, Restriction::OnlySyncs),
         (
             delivery != Delivery::Never && bounds.has_sync(),
-            restriction::SILENT_OPERATIONS,
+            Restriction::SilentOperations,
         ),
-        (bounds.duplicates == 0, restriction::NO_DUPLICATES),
+        (bounds.duplicates == 0, Restriction::NoDuplicates),
         (
             !allows(Kind::Duplicate) && delivery != Delivery::Never && bounds.has_sync(),
-            restriction::NO_OVERTAKING,
+            Restriction::NoOvertaking,
         ),
-        (!allows(Kind::Reload), restriction::NO_RESTARTS),
-        (allows(Kind::Session), restriction::ATOMIC_SESSIONS),
-        (allows(Kind::Reply), restriction::ONE_REPLY),
-        (has_gaps, restriction::CLOSED_STATES),
+        (!allows(Kind::Reload), Restriction::NoRestarts),
+        (allows(Kind::Session), Restriction::AtomicSessions),
+        (allows(Kind::Reply), Restriction::OneReply),
+        (has_gaps, Restriction::ClosedStates),
         (
             has_gaps && uses_visibility && !bounds.checks_gaps,
-            restriction::UNKNOWN_VISIBILITY,
+            Restriction::UnknownVisibility,
         ),
     ];
     let applying = restrictions.into_iter().filter(|(applies, _)| *applies);
-    applying.map(|(_, text)| text.to_owned()).collect()
+    applying.map(|(_, restriction)| restriction).collect()
 }
 
 /// Returns each nonzero bound on syncs and restarts, with the action kind that shows that it took effect.

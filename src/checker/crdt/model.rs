@@ -11,6 +11,7 @@ use concord_search::limits::Limits;
 use concord_search::model::{self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, probe};
 use concord_search::omission::Omission;
 use concord_search::readable;
+use concord_search::restriction::Restriction;
 use concord_search::simulator::Execution as _;
 use serde_json::Value;
 use stateright::Model;
@@ -287,7 +288,7 @@ impl Checkable for ConvergenceModel {
         true
     }
 
-    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
         coverage::restrictions(self)
     }
 

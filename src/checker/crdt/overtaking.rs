@@ -3,10 +3,10 @@
 //! A network causes this without any fault, so a default check explores them in a [`Probe`]. A layer below the type may
 //! discard such operations, which the user states by setting `duplicates` to 0.
 
+use concord_search::restriction::Restriction;
 use concord_search::simulator::{Probe, Scope};
 
 use super::bounds::{Bounds, DUPLICATES, OPERATIONS, OVERTAKEN};
-use crate::restriction;
 
 /// The line that ends a counterexample with an overtaken operation.
 pub(super) const REMEDY: &str = "a sync has overtaken an operation, whose own message arrives later: ignore operations \
@@ -19,8 +19,9 @@ pub(super) fn probe(bounds: &Bounds, scope: &Scope, has_messages: bool) -> Optio
     (bounds.may_overtake() && bounds.has_sync() && !is_chosen).then_some(Probe {
         bound: OVERTAKEN,
         workload: OPERATIONS,
-        step: restriction::ONE_OVERTAKING,
-        restriction: restriction::NO_OVERTAKING,
+        step: "overtaken operation",
+        restriction: &Restriction::NoOvertaking,
+        remaining: |up_to| Restriction::OneOvertaking { up_to },
         is_relevant: has_messages,
     })
 }

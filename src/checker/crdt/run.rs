@@ -129,9 +129,8 @@ impl Settings {
         if let Some(first) = report.violations.first() {
             return Outcome::Violated(first.clone());
         }
-        report.restrictions = findings
-            .assurance
-            .map_or_else(Vec::new, |it| it.restrictions);
+        let restrictions = findings.assurance.iter().flat_map(|it| &it.restrictions);
+        report.restrictions = restrictions.map(ToString::to_string).collect();
         report.cuts = findings.run.cuts;
         report.omissions = findings.run.omissions;
         omission::allow(&mut report.omissions, &self.allowed);

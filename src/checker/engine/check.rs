@@ -21,6 +21,7 @@ use concord_search::model::{
 };
 use concord_search::omission::Omission;
 use concord_search::proof::{Method, Prover};
+use concord_search::restriction::Restriction;
 use concord_search::simulator::Simulator;
 use stateright::{Model, Representative};
 
@@ -442,7 +443,7 @@ impl<M: Model + 'static> Check<M> {
     /// Declares a way in which the model is smaller than the real system, such as `at most one write per key`. It is
     /// printed with the verdict.
     #[must_use]
-    pub fn restriction(mut self, restriction: impl Into<String>) -> Self {
+    pub fn restriction(mut self, restriction: impl Into<Restriction>) -> Self {
         self.definition.restrictions.push(restriction.into());
         self
     }

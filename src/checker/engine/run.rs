@@ -356,7 +356,9 @@ impl Phases<'_> {
         if explored.early_answers.is_some() {
             self.search.observer.notice(&Notice::Decided);
             explored.notices.push(Notice::Decided);
-            assurance.restrictions.push(Notice::Decided.to_string());
+            assurance
+                .restrictions
+                .push(Notice::Decided.to_string().into());
             // No further state could change this pass.
             run.complete = only_seeks_examples(model);
             if explored.ahead.is_recording {

@@ -192,9 +192,10 @@ fn timeout_cuts_a_check_only_before_its_default_extent() {
     let long = check_with_timeout(default.millis * 10);
     assert!(long.cuts().is_empty(), "{:?}", long.cuts());
     assert!(long.operations() > default.operations() && long.walks() > default.walks());
-    let searched = long.findings.assurance.unwrap().restrictions.join("; ");
+    let searched =
+        concord_search::restriction::join(&long.findings.assurance.unwrap().restrictions);
     assert!(searched.contains("not enough time to search"), "{searched}");
-    let walked = long.findings.sampled.unwrap().restrictions.join("; ");
+    let walked = concord_search::restriction::join(&long.findings.sampled.unwrap().restrictions);
     assert!(walked.contains("not enough time for all"), "{walked}");
 }
 

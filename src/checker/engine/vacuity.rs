@@ -4,6 +4,7 @@ use concord_search::bfs::Explored;
 use concord_search::invalid::refuse;
 use concord_search::model::{COMPUTABLE, Declared, Description, Kind, Verdict};
 use concord_search::omission::{self, Omission};
+use concord_search::restriction::Restriction;
 use concord_search::simulator::{Fact, Methods};
 
 use super::findings::{Findings, Job};
@@ -185,7 +186,7 @@ impl Findings {
 }
 
 /// Returns the restrictions of a run: those of the model, and the properties that were left out.
-pub(super) fn restrictions(model: &Description<'_>, run: &Run) -> Vec<String> {
+pub(super) fn restrictions(model: &Description<'_>, run: &Run) -> Vec<Restriction> {
     let own = |declared: &dyn Declared| declared.restrictions(&|kind| run.has_taken(kind));
     with_own_restrictions(model, model.model.declared().map_or_else(Vec::new, own))
 }
@@ -193,8 +194,8 @@ pub(super) fn restrictions(model: &Description<'_>, run: &Run) -> Vec<String> {
 /// Appends the restrictions that the check adds to those of its model.
 pub(super) fn with_own_restrictions(
     model: &Description<'_>,
-    mut restrictions: Vec<String>,
-) -> Vec<String> {
+    mut restrictions: Vec<Restriction>,
+) -> Vec<Restriction> {
     let schema = model.schema();
     for revealed in schema.diagnostics.iter().flat_map(|it| it.restrictions()) {
         // A prover reports those of its own steps.
@@ -204,10 +205,10 @@ pub(super) fn with_own_restrictions(
     }
     restrictions.extend(schema.restrictions.iter().cloned());
     if !schema.skipped.is_empty() {
-        restrictions.push("only the selected properties".to_owned());
+        restrictions.push("only the selected properties".into());
     }
     if model.options.safety_only && schema.properties.iter().any(|p| p.kind.is_liveness()) {
-        restrictions.push("no liveness properties".to_owned());
+        restrictions.push("no liveness properties".into());
     }
     restrictions
 }

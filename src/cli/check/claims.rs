@@ -6,6 +6,7 @@ use concord_checker::engine::{Judgement, Run, Strategy};
 use concord_search::assurance::{Assurance, Comparison};
 use concord_search::model::Verdict;
 use concord_search::readable::{MAX_COLUMNS, wrap_list};
+use concord_search::restriction::{self, Restriction};
 
 use super::{Check, Finished, Verbosity, restrictions};
 use crate::text::{self, DIM, MAX_NAMES, counted};
@@ -62,7 +63,7 @@ impl<'a> Claim<'a> {
             && !self.run.is_by(Strategy::Simulation)
     }
 
-    fn restrictions(&self) -> &[String] {
+    fn restrictions(&self) -> &[Restriction] {
         if self.is_exhaustive() {
             &self.assurance.restrictions
         } else {
@@ -92,7 +93,7 @@ impl<'a> Claim<'a> {
         if !self.restrictions().is_empty() {
             lines.push(format!(
                 "  restrictions: {}",
-                self.restrictions().join("; ")
+                restriction::join(self.restrictions())
             ));
         }
         if let Some(sampled) = &self.assurance.sampled {
@@ -138,8 +139,7 @@ pub(super) fn explanations(done: &[Finished], terminal: Option<usize>) -> String
     let searched = claims.iter().flat_map(Claim::restrictions);
     let samples = claims.iter().filter_map(|it| it.assurance.sampled.as_ref());
     let listed = searched.chain(samples.flat_map(|it| &it.restrictions));
-    let listed = Vec::from_iter(listed.map(String::as_str));
-    render(&restrictions::explain(&listed), terminal)
+    render(&restrictions::explain(listed), terminal)
 }
 
 fn render(lines: &[String], terminal: Option<usize>) -> String {

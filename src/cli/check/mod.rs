@@ -637,7 +637,7 @@ impl Check {
             run.model
         ));
         let restriction = format!("--bound waives {names}");
-        assurance.restrictions.push(restriction);
+        assurance.restrictions.push(restriction.into());
     }
 
     /// Applies `--bound`. Fails if no selected model has one of the bounds.

@@ -21,11 +21,11 @@ use std::time::{Duration, Instant};
 
 use concord_checker::Check;
 use concord_checker::cluster::ClusterBounds;
-use concord_checker::restriction;
 use concord_search::limits::Limits;
 use concord_search::model::{Bounds, Checkable as _};
 use concord_search::omission::Omission;
 use concord_search::proof::{Attempt, Proof, Prover};
+use concord_search::restriction::Restriction;
 use concord_search::simulator::Activity;
 
 use self::pause::Pause;
@@ -197,7 +197,7 @@ impl Pairs {
         let audit = diagnostics.run_audit(limits);
         proof.audited_steps = audit.map_err(|error| first_line(&error))?.repeated;
         let crashes = self.bounds.faults.crashes > 0;
-        restrictions.extend(crashes.then(|| restriction::ATOMIC_WRITES.to_owned()));
+        restrictions.extend(crashes.then_some(Restriction::AtomicWrites));
         Ok(Attempt::Proved(proof, restrictions))
     }
 }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use concord_checker::Check;
 use concord_checker::cluster::{ActionOf, ClientProgram, Cluster, ClusterBounds, Order, Timers};
-use concord_checker::restriction;
 use concord_search::model::{Bounds, Checkable, Kind, set_bound};
+use concord_search::restriction::Restriction;
 
 use crate::clocks::MILLION;
 use crate::cluster::{Adapter, Call, Tick};
@@ -58,7 +58,7 @@ pub struct Features {
     pub(crate) has_connections: bool,
     pub has_machine: bool,
     /// The ways in which the nodes' own environment is gentler than reality.
-    pub(crate) restrictions: Vec<String>,
+    pub(crate) restrictions: Vec<Restriction>,
     pub predicates: Vec<Predicate>,
     /// The names of the predicates that can be evaluated on one view at a time.
     pub local_invariants: BTreeSet<String>,
@@ -73,7 +73,7 @@ impl Features {
     pub fn of(table: &Table, scenario: &Scenario) -> Result<Self, Error> {
         let mut features = Features::default();
         let mut invariants = BTreeSet::new();
-        let mut restrictions = BTreeSet::new();
+        let mut restrictions = BTreeSet::<Restriction>::new();
         for node in 0..scenario.node_count() {
             let mut step = Step::start(node, scenario.node_count());
             while table.try_react(&step)?.answer.choose.is_some() {
@@ -86,7 +86,7 @@ impl Features {
             features.has_view |= start.status.view.is_some();
             features.has_connections |= start.has_connections;
             features.has_machine |= start.has_machine;
-            restrictions.extend(start.restrictions.iter().map(|text| excerpt(text)));
+            restrictions.extend(start.restrictions.iter().map(|text| excerpt(text).into()));
             invariants.extend(start.invariants.iter().cloned());
             let local = start.local_invariants.iter().cloned();
             features.local_invariants.extend(local);
@@ -94,9 +94,10 @@ impl Features {
         restrictions.extend(
             features
                 .has_connections
-                .then(|| restriction::IDEAL_CONNECTIONS.to_owned()),
+                .then_some(Restriction::IdealConnections),
         );
         features.restrictions = restrictions.into_iter().collect();
+        features.restrictions.sort_by_key(Restriction::to_string);
         for (name, reads_calls) in invariants {
             features
                 .predicates
@@ -164,7 +165,7 @@ pub(crate) fn check_of(model: Model, features: &Features) -> Check<Model> {
         check = check.parameter_fn("calls", calls, set_calls);
     }
     for restriction in &features.restrictions {
-        check = check.restriction(restriction);
+        check = check.restriction(restriction.clone());
     }
     searched::with_properties(check, &scenario, features, has_free_calls)
 }

@@ -13,6 +13,7 @@ use concord_checker::cluster::{Faults, letter};
 use concord_logs::conformance::records::read_text_document;
 use concord_logs::history::Model;
 use concord_search::readable::visible_lines;
+use concord_search::restriction::Restriction;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -487,16 +488,20 @@ impl Scenario {
     }
 
     /// Returns the ways in which the scenario is gentler than reality.
-    pub(crate) fn restrictions(&self, has_durations: bool) -> Vec<String> {
+    pub(crate) fn restrictions(&self, has_durations: bool) -> Vec<Restriction> {
         let mut restrictions = self.timer_restrictions(has_durations);
         if self.faulty_nodes.is_some() {
-            restrictions.push(format!("faults only at {}", self.faulty_names()));
+            restrictions.push(format!("faults only at {}", self.faulty_names()).into());
         }
         restrictions
     }
 
     /// Returns the restrictions of walks with this clock drift. They lift the bound `timer_messages`.
-    pub(crate) fn walk_restrictions(&self, drift_ppm: u64, has_durations: bool) -> Vec<String> {
+    pub(crate) fn walk_restrictions(
+        &self,
+        drift_ppm: u64,
+        has_durations: bool,
+    ) -> Vec<Restriction> {
         let walked = Scenario {
             clock_drift: Some(drift_ppm as f64 / MILLION as f64),
             timer_messages: None,
@@ -505,13 +510,13 @@ impl Scenario {
         let mut restrictions = walked.restrictions(has_durations);
         restrictions.extend(
             self.slow_timers
-                .then(|| "timers wait for all messages".to_owned()),
+                .then(|| "timers wait for all messages".into()),
         );
         restrictions
     }
 
     /// Returns the restrictions of a proof, which covers any order and timing.
-    pub(crate) fn proof_restrictions(&self) -> Vec<String> {
+    pub(crate) fn proof_restrictions(&self) -> Vec<Restriction> {
         let untimed = Scenario {
             max_delay: None,
             ..self.clone()

@@ -7,11 +7,12 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::Value;
 
+use concord_search::restriction::Restriction;
+
 use super::Scenario;
 use crate::clocks::{MILLION, Timing};
 use crate::json::excerpt;
 use crate::step::duration_from_millis;
-use concord_checker::restriction;
 
 /// The name in `timer_firings` that stands for all other timers.
 pub(super) const OTHERS: &str = "*";
@@ -187,30 +188,23 @@ impl Scenario {
         self.slow_timers || self.timer_messages.is_some()
     }
 
-    pub(super) fn timer_restrictions(&self, has_durations: bool) -> Vec<String> {
+    pub(super) fn timer_restrictions(&self, has_durations: bool) -> Vec<Restriction> {
         let mut restrictions = Vec::new();
         if has_durations {
             restrictions.push(match self.timing().drift_ppm {
-                0 => restriction::EXACT_TIMERS.to_owned(),
-                ppm => format!(
-                    "timers fire within {}% {}",
-                    ppm as f64 / 1e4,
-                    restriction::DRIFTING_TIMERS
-                ),
+                0 => Restriction::ExactTimers,
+                ppm => Restriction::DriftingTimers { ppm },
             });
         }
         if has_durations && self.delays_timeouts() {
-            restrictions.push(restriction::WAITING_TIMERS.to_owned());
+            restrictions.push(Restriction::WaitingTimers);
         }
         if let Some(delay) = self.timing().max_delay {
-            restrictions.push(format!("no message takes longer than {delay:?}"));
+            restrictions.push(format!("no message takes longer than {delay:?}").into());
         }
         if !self.timer_firings.is_empty() {
-            restrictions.push(format!(
-                "{}: {}",
-                restriction::TIMER_FIRINGS,
-                self.timer_firings
-            ));
+            let maxima = self.timer_firings.to_string();
+            restrictions.push(Restriction::TimerFirings { maxima });
         }
         restrictions
     }

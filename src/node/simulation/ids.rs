@@ -1,6 +1,6 @@
 //! The order of the fresh ids in walks.
 
-use concord_checker::restriction;
+use concord_search::restriction::Restriction;
 use concord_search::simulator::{SEED, Scope};
 
 use super::LiveRuntime;
@@ -42,12 +42,12 @@ impl IdOrder {
     }
 
     /// Returns the restriction of the walks, if any node has drawn an id.
-    pub fn restriction(self, table: &Table) -> Option<String> {
+    pub fn restriction(self, table: &Table) -> Option<Restriction> {
         let has_live_ids = table.memo().has_live_ids;
-        let text = match self {
-            IdOrder::Fixed => restriction::ONE_ID_ORDER,
-            IdOrder::Random => restriction::RANDOM_ID_ORDER,
+        let restriction = match self {
+            IdOrder::Fixed => Restriction::OneIdOrder,
+            IdOrder::Random => Restriction::RandomIdOrder,
         };
-        (has_live_ids || table.id_restriction().is_some()).then(|| text.to_owned())
+        (has_live_ids || table.id_restriction().is_some()).then_some(restriction)
     }
 }

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use concord_search::restriction::Restriction;
 use concord_search::simulator::{Event, EventKind, MAX_CRASH_POINT, Random, SEED, Scope};
 use rand::RngExt as _;
 use serde::Serialize;
@@ -56,17 +57,17 @@ impl Machine {
         (MAX_LATENESS, self.max_lateness)
     }
 
-    pub(super) fn restrictions(self, scenario: &Scenario, has_crashes: bool) -> Vec<String> {
+    pub(super) fn restrictions(self, scenario: &Scenario, has_crashes: bool) -> Vec<Restriction> {
         let skew = scenario.max_skew();
-        let mut restrictions = vec![format!(
-            "dates differ by at most {skew:?} (clock_skew), and never go back"
-        )];
+        let mut restrictions = vec![
+            format!("dates differ by at most {skew:?} (clock_skew), and never go back").into(),
+        ];
         if self.max_lateness > 0 {
             let millis = self.max_lateness;
-            restrictions.push(format!("a due timer runs at most {millis}ms late"));
+            restrictions.push(format!("a due timer runs at most {millis}ms late").into());
         }
         if has_crashes && !self.power_loss {
-            restrictions.push("no crash loses unsynced writes (power_loss)".to_owned());
+            restrictions.push("no crash loses unsynced writes (power_loss)".into());
         }
         restrictions
     }

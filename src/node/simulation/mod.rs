@@ -21,11 +21,10 @@ mod transcript;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use concord_checker::cluster::{ClientProgram, Faults};
-use concord_checker::restriction;
 use concord_logs::history::Model as DataType;
 use concord_search::model::Bounds;
 use concord_search::omission::Omission;
-use concord_search::readable::counted;
+use concord_search::restriction::Restriction;
 use concord_search::simulator::{
     Activity, EventKind, Execution, Methods, Profile, Purpose, Scope, Setup, Simulator, Work,
 };
@@ -331,30 +330,28 @@ impl Simulator for NodeSimulator {
             kinds.push(EventKind::Call);
         }
         let settle_steps = plan.settle_steps();
-        let mut restrictions =
-            Vec::from_iter((!limits.is_empty()).then(|| format!("at most {}", limits.join(", "))));
+        let mut restrictions = Vec::from_iter(
+            (!limits.is_empty()).then(|| format!("at most {}", limits.join(", ")).into()),
+        );
         restrictions.push(match scenario.clients_per_node {
-            1 => restriction::ONE_OPEN_CALL.to_owned(),
-            count => format!("{count} open calls per node"),
+            1 => Restriction::OneOpenCall,
+            count => format!("{count} open calls per node").into(),
         });
         restrictions.extend_from_slice(&self.features.restrictions);
         let has_crashes = kinds.contains(&EventKind::Crash);
         if let Some(machine) = plan.machine {
             restrictions.extend(machine.restrictions(scenario, has_crashes));
         } else if has_crashes {
-            restrictions.push(restriction::ATOMIC_WRITES.to_owned());
+            restrictions.push(Restriction::AtomicWrites);
         }
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
         restrictions.extend(plan.id_order.restriction(&self.table));
-        restrictions.push(format!(
-            "{} for up to {MAX_CALM_TIMEOUTS} timeouts, or after an idle year",
-            restriction::SETTLED_WALK
-        ));
-        restrictions.push(format!(
-            "{} {} (settle_steps)",
-            restriction::SUSPECTED_LIVELOCK,
-            counted(settle_steps, "fair step")
-        ));
+        restrictions.push(Restriction::SettledWalk {
+            timeouts: MAX_CALM_TIMEOUTS,
+        });
+        restrictions.push(Restriction::SuspectedLivelock {
+            steps: settle_steps,
+        });
         let premises = plan.premises.iter();
         let premises = premises.filter(|it| it.applies(&scope.properties));
         Profile {

@@ -5,6 +5,7 @@ use std::hash::Hash;
 use std::time::Duration;
 
 use crate::omission::Omission;
+use crate::restriction::Restriction;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -241,7 +242,7 @@ pub trait Checkable:
 
     /// Returns the restrictions to print with the verdict. `occurred` tells whether an action kind was taken.
     #[doc(hidden)]
-    fn restrictions(&self, _occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
+    fn restrictions(&self, _occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
         Vec::new()
     }
 

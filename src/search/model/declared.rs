@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::omission::Omission;
+use crate::restriction::Restriction;
 use serde::Deserialize as _;
 use serde_json::Value;
 use stateright::Model;
@@ -133,7 +134,7 @@ pub trait Declared {
     fn renumbered(&self, action: &dyn AnyValue, removed: &[&dyn AnyValue]) -> Rc<dyn AnyValue>;
     fn confirm(&self, last: &dyn AnyValue, actions: &[&dyn AnyValue]) -> Result<(), String>;
     fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>>;
-    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String>;
+    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction>;
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)>;
     fn deepening(&self) -> Vec<Deepening>;
     fn omissions(&self) -> Vec<Omission>;
@@ -256,7 +257,7 @@ impl<M: Checkable> Declared for M {
         parts.map(|part| Rc::new(part) as _).collect()
     }
 
-    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
+    fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
         Checkable::restrictions(self, occurred)
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::omission::Omission;
+use crate::restriction::Restriction;
 use stateright::Model;
 
 use super::bound::set_by_name;
@@ -137,7 +138,7 @@ pub struct Definition<M: Model> {
     /// only.
     pub transitions: Vec<(&'static str, TransitionFn<M>)>,
     pub premises: Vec<Premise<M>>,
-    pub restrictions: Vec<String>,
+    pub restrictions: Vec<Restriction>,
     /// The omissions that are known before the check.
     pub omissions: Vec<Omission>,
     /// The names of the omissions that are intended.

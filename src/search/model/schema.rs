@@ -11,6 +11,7 @@ use super::{
 use crate::diagnostics::Diagnostics;
 use crate::omission::Omission;
 use crate::proof::Prover;
+use crate::restriction::Restriction;
 use crate::simulator::Simulator;
 
 /// The maximum number of predicates in one check, because their values in a state are the bits of one `u64`.
@@ -35,7 +36,7 @@ pub struct Schema {
     /// The names of the omissions that the user has allowed.
     pub allowed: Vec<String>,
     /// The restrictions that were added through `Check`.
-    pub restrictions: Vec<String>,
+    pub restrictions: Vec<Restriction>,
     pub(super) checks_deadlock: bool,
     /// The documentation of the properties, as `concord list` shows it.
     pub documented: Vec<Property>,

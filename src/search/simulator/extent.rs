@@ -1,5 +1,7 @@
 //! The parts of a check that go beyond the model's own bounds.
 
+use crate::restriction::Restriction;
+
 /// The default extent of a check, in units that do not depend on the machine. Each amount takes an optimized build of
 /// simple code a few seconds.
 #[derive(Clone, Copy)]
@@ -42,7 +44,9 @@ pub struct Probe {
     /// The noun for such a step.
     pub step: &'static str,
     /// The restriction of the model that the probe lifts.
-    pub restriction: &'static str,
+    pub restriction: &'static Restriction,
+    /// Returns the restriction that remains, given the bound on the workload if the probe has not reached the model's.
+    pub remaining: fn(Option<(&'static str, u64)>) -> Restriction,
     /// Whether the executions so far show that such a step may be possible.
     pub is_relevant: bool,
 }

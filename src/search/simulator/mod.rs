@@ -17,6 +17,7 @@ mod similarity;
 use std::ops::RangeInclusive;
 
 use crate::omission::Omission;
+use crate::restriction::Restriction;
 use serde_json::{Map, Value};
 
 pub use activity::{Activity, Fact};
@@ -78,7 +79,7 @@ pub struct Profile {
     /// Whether some runs are replayed, to check that the nodes are deterministic.
     pub is_audited: bool,
     /// The ways in which the runs are gentler than reality.
-    pub restrictions: Vec<String>,
+    pub restrictions: Vec<Restriction>,
     /// The omissions that apply unless some run lists their messages in [`Log::reached`].
     pub premises: Vec<&'static Omission>,
 }

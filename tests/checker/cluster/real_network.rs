@@ -12,6 +12,7 @@ use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::limits::Limits;
 use concord_search::model::{Checkable, MarkKind, Verdict};
 use concord_search::omission::Omission;
+use concord_search::restriction;
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -338,11 +339,10 @@ fn state_limit_in_the_second_search_cuts_the_check() {
     assert!(!checked.holds() && checked.cuts().len() == 1, "{checked}");
     let assurance = checked.assurance().unwrap();
     assert_eq!(assurance.partial_states, Some(first));
-    let partial = format!("timer_messages=2 searched only up to {first} states");
-    assert_eq!(
-        assurance.restrictions,
-        ["at most 1 message of a timer per link", &partial]
+    let expected = format!(
+        "at most 1 message of a timer per link; timer_messages=2 searched only up to {first} states"
     );
+    assert_eq!(restriction::join(&assurance.restrictions), expected);
 }
 
 #[test]
@@ -437,7 +437,8 @@ fn pass_on_the_simplified_network_lists_its_restrictions() {
         "crashes and partitions drop no messages",
         "one call",
     ];
-    assert_eq!(checked.assurance().unwrap().restrictions, expected);
+    let restrictions = &checked.assurance().unwrap().restrictions;
+    assert_eq!(serde_json::json!(restrictions), serde_json::json!(expected));
 }
 
 #[test]

@@ -83,7 +83,7 @@ fn assert_undecided(checked: &Checked<Model>) {
     let sampled = checked.sampled().unwrap();
     assert_eq!(sampled.undecided, 1, "{checked}");
     let omission = &checked.omissions()[0].message;
-    for text in [omission, &sampled.restrictions.concat()] {
+    for text in [omission, &sampled.restrictions_line().unwrap()] {
         assert!(text.contains("raise `settle_steps`"), "{checked}");
     }
 }

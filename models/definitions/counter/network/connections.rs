@@ -8,6 +8,7 @@ use concord_counter::transfer::{
     Config, Incarnation, Message, Origin, RangeDigest, Reply, Version,
 };
 use concord_counter::{Direction, Generation};
+use concord_search::restriction::Restriction;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -338,12 +339,12 @@ impl Protocol for Connections {
         true
     }
 
-    fn restrictions(&self) -> Vec<String> {
+    fn restrictions(&self) -> Vec<Restriction> {
         vec![
-            "a connection delivers nothing after its successor opens".to_owned(),
-            "commits are published at once, and the cache is loaded anew for each step".to_owned(),
-            "queued changes are sent at once".to_owned(),
-            "the completeness depth is the length of the chain".to_owned(),
+            "a connection delivers nothing after its successor opens".into(),
+            "commits are published at once, and the cache is loaded anew for each step".into(),
+            "queued changes are sent at once".into(),
+            "the completeness depth is the length of the chain".into(),
         ]
     }
 

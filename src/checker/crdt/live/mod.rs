@@ -21,9 +21,9 @@ use super::overtaking;
 use super::properties::{COMPARED, CONVERGES, NO_PANIC};
 use super::spec::SpecificationInfo;
 use crate::engine::vacuity;
-use crate::restriction;
 use concord_search::omission::Omission;
 use concord_search::readable::counted;
+use concord_search::restriction::Restriction;
 use concord_search::simulator::{
     ASCII_FRESH, Activity, EventKind, Execution, Fact, Methods, Probe, Profile, REPLICAS, Scope,
     Setup, Simulator, Work,
@@ -77,10 +77,10 @@ impl WalkOptions {
     }
 
     /// Returns the restrictions of the search that walks lift.
-    pub(super) fn restrictions(&self) -> Vec<String> {
+    pub(super) fn restrictions(&self) -> Vec<Restriction> {
         let steps = self.steps().into_iter();
         steps
-            .map(|steps| format!("{steps} {}", restriction::ONLY_IN_WALKS))
+            .map(|steps| Restriction::OnlyInWalks { steps })
             .collect()
     }
 }
@@ -197,19 +197,16 @@ impl Simulator for LiveSimulator {
         let limits = limits.map(|(name, count)| counted(*count, name.trim_end_matches('s')));
         let limits = Vec::from_iter(limits).join(", ");
         let mut restrictions =
-            Vec::from_iter((!limits.is_empty()).then(|| format!("at most {limits}")));
+            Vec::from_iter((!limits.is_empty()).then(|| format!("at most {limits}").into()));
         restrictions.extend(super::coverage::network_restrictions(
             &budgets,
             &self.specifications,
         ));
         if !options.is_unicode && budgets.operations > ASCII_FRESH {
-            restrictions.push(format!(
-                "at most {ASCII_FRESH} {}",
-                restriction::FRESH_CHARACTERS
-            ));
+            restrictions.push(Restriction::FreshCharacters { max: ASCII_FRESH });
         }
         if !self.invariants.is_empty() {
-            restrictions.push(restriction::EVERY_READ.to_owned());
+            restrictions.push(Restriction::EveryRead);
         }
         let depends_on_count =
             self.data_type.takes_count() || invariant::has_global(&self.invariants);

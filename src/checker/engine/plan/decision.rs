@@ -12,6 +12,7 @@ use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Clock, Limits, Notice, Stop};
 use concord_search::model::{Description, Verdict};
 use concord_search::proof::{Attempt, Method, Proof};
+use concord_search::restriction::Restriction;
 use concord_search::simulator::Work;
 use concord_search::time::{Deadline, Stopwatch, share};
 
@@ -22,7 +23,6 @@ use crate::engine::report::Strategy;
 use crate::engine::run::Search;
 use crate::engine::simulation::witnesses;
 use crate::engine::vacuity;
-use crate::restriction;
 
 /// The time that the prover gets before the search, and the minimum time for finding witnesses.
 const FIRST_SLICE: Duration = Duration::from_millis(300);
@@ -156,12 +156,11 @@ impl Decision<'_> {
         if let Some(assurance) = &mut first.assurance {
             let states = second.run.states;
             assurance.partial_states = Some(states);
-            assurance.restrictions.push(format!(
-                "{}={} {} {states} states",
-                deepening.bound,
-                deepening.to,
-                restriction::PARTIAL_SEARCH
-            ));
+            assurance.restrictions.push(Restriction::PartialSearch {
+                bound: deepening.bound,
+                value: deepening.to,
+                states,
+            });
         }
         Ok(first)
     }
@@ -201,7 +200,7 @@ impl Decision<'_> {
         model: &Description<'_>,
         findings: &mut Findings,
         proof: Proof,
-        restrictions: Vec<String>,
+        restrictions: Vec<Restriction>,
     ) -> Option<String> {
         if is_final(findings) {
             return None;

@@ -14,6 +14,7 @@ use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Limits, Stop};
 use concord_search::model::Description;
 use concord_search::proof::Method;
+use concord_search::restriction::Restriction;
 use concord_search::simulator::Work;
 use concord_search::time::{self, Deadline, Stopwatch, Workers};
 
@@ -25,7 +26,6 @@ use super::diagnostics::apply_diagnosis;
 use super::findings::{Extent, Findings};
 use super::run::Search;
 use super::simulation::{Simulation, Walks};
-use crate::restriction;
 
 pub(crate) const DEFAULT_MEMORY: usize = 4 << 30;
 pub(crate) const DEFAULT_WALKS: u64 = 10_000;
@@ -123,7 +123,7 @@ impl<'a> Plan<'a> {
         let (model, mut findings) = self.run(&stages, models, &*stopwatch)?;
         if let Some((assurance, cause)) = findings.assurance.as_mut().zip(omission) {
             let restriction = format!("no larger searches or random walks {cause}");
-            assurance.restrictions.push(restriction);
+            assurance.restrictions.push(restriction.into());
         }
         Ok((model, findings))
     }
@@ -439,17 +439,15 @@ impl<'a> Execution<'a, '_, '_> {
     }
 
     /// Adds a restriction if a limit that depends on the machine has prevented a search beyond the default extent.
-    fn report_shortage(&mut self, stop: Option<Stop>, (name, value): Change) {
+    fn report_shortage(&mut self, stop: Option<Stop>, (bound, value): Change) {
         let shortage = match stop {
             _ if self.pace != Pace::Spare => return,
-            Some(Stop::Time) => restriction::NO_TIME,
-            Some(Stop::Memory) => restriction::NO_MEMORY,
+            Some(Stop::Time) => Restriction::NoTime { bound, value },
+            Some(Stop::Memory) => Restriction::NoMemory { bound, value },
             _ => return,
         };
         if let Some(assurance) = self.searched.as_mut().and_then(|it| it.assurance.as_mut()) {
-            assurance
-                .restrictions
-                .push(format!("{shortage} {name}={value}"));
+            assurance.restrictions.push(shortage);
         }
     }
 
@@ -572,7 +570,7 @@ impl<'a> Execution<'a, '_, '_> {
                     let count = self.plan.walks.count;
                     sampled
                         .restrictions
-                        .push(format!("{} {count} walks", restriction::UNFINISHED_WALKS));
+                        .push(Restriction::UnfinishedWalks { count });
                 }
                 // The walks are meant to use up the time, which does not make the search incomplete.
                 walked.stop.take_if(|stop| *stop != Stop::Interrupt);

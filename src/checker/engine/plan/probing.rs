@@ -204,10 +204,9 @@ impl<'a> Execution<'a, '_, '_> {
             findings.stop = Some(Stop::Interrupt);
         }
         if let Some(assurance) = findings.assurance.as_mut().filter(|_| probed.workload > 0) {
-            let mut remaining = format!("at most 1 {}", probe.step);
-            if findings.run.bounds[probe.workload] != probed.workload {
-                remaining += &format!(", and only up to {}={}", probe.workload, probed.workload);
-            }
+            let is_partial = findings.run.bounds[probe.workload] != probed.workload;
+            let remaining =
+                (probe.remaining)(is_partial.then_some((probe.workload, probed.workload)));
             assurance.restrictions.retain(|it| it != probe.restriction);
             assurance.restrictions.push(remaining);
         }

@@ -19,6 +19,7 @@ use concord_search::limits::{Clock, Notice, Observer, Progress, Stop};
 use concord_search::model::{Description, Kind};
 use concord_search::omission::Omission;
 use concord_search::readable::counted;
+use concord_search::restriction::Restriction;
 use concord_search::sampling::Sampling;
 use concord_search::simulator::run::{System, Walk, Walker, Witness};
 use concord_search::simulator::{Activity, EventKind, Scope, Simulator};
@@ -30,7 +31,6 @@ use super::shrinking::Shrinking;
 use super::{Simulation, recording};
 use crate::engine::plan::Plan;
 use crate::engine::vacuity;
-use crate::restriction;
 
 /// The maximum number of groups of findings for one property. Further causes count as the last one.
 const MAX_GROUPS: usize = 8;
@@ -197,13 +197,13 @@ impl Campaign<'_> {
             .restrictions
             .extend(tally.latest_timeout.map(|nanos| {
                 let time = Duration::from_nanos(nanos);
-                format!("{} {time:.1?} of virtual time", restriction::EARLY_TIMERS)
+                Restriction::EarlyTimers { time }
             }));
         if let Some(advice) = tally.advice {
             sample
                 .sampling
                 .restrictions
-                .push(format!("{} {advice}", restriction::UNDECIDED_WALK));
+                .push(Restriction::UndecidedWalk { condition: advice });
         }
         if sample.sampling.walks > 0 && sample.sampling.findings.is_empty() {
             sample.omissions = self.omissions(system, &sample, tally.advice);

@@ -53,7 +53,7 @@ pub(crate) fn check(mut plan: Plan<'_>, model: &Description<'_>) -> Outcome {
         if !model.schema().premises.is_empty() {
             assurance
                 .restrictions
-                .push("walks do not evaluate the conditions of `requires`".to_owned());
+                .push("walks do not evaluate the conditions of `requires`".into());
         }
         findings.assurance = Some(assurance);
         let mut omissions = std::mem::take(&mut findings.run.omissions);

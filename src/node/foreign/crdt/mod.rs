@@ -8,12 +8,13 @@ mod table;
 
 use std::sync::{Arc, Once};
 
+use concord_checker::Check;
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
 use concord_checker::registry::{Budget, Subject as _, model};
-use concord_checker::{Check, restriction};
 use concord_search::invalid::abort_check;
 use concord_search::limits::Limits;
 use concord_search::omission::Omission;
+use concord_search::restriction::Restriction;
 use concord_search::simulator::{
     Activity, Execution, Fact, Methods, Probe, Profile, Scope, Setup, Simulator, Work,
 };
@@ -78,22 +79,22 @@ pub(crate) fn check(
     let processes = Arc::clone(sessions);
     let live = with_invariants(live, features, move |it| processes.violation(&it));
     let timers = if options.merges.or(options.requests).is_some() {
-        restriction::SYNC_TIMERS
+        Restriction::SyncTimers
     } else {
-        restriction::NO_TIMERS
+        Restriction::NoTimers
     };
-    let mut restrictions = vec![restriction::JOINED_SENDS, restriction::LOST_START_MESSAGES];
-    restrictions.extend(options.merges.map(|_| restriction::UNCHANGED_SENDER));
+    let mut restrictions = vec![Restriction::JoinedSends, Restriction::LostStartMessages];
+    restrictions.extend(options.merges.map(|_| Restriction::UnchangedSender));
     restrictions.push(timers);
     if features.has_machine {
-        restrictions.push("random numbers and clocks depend only on a node and its inputs");
+        restrictions.push("random numbers and clocks depend only on a node and its inputs".into());
     }
     if features.predicates.iter().any(|it| it.reads_calls) {
-        restrictions.push(restriction::NO_HISTORY_INVARIANTS);
+        restrictions.push(Restriction::NoHistoryInvariants);
     }
     let mut check = searched_model.check();
     for restriction in &restrictions {
-        check = check.restriction(*restriction);
+        check = check.restriction(restriction.clone());
     }
     for steps in live.walk_only_steps() {
         check = check.restriction(steps);
@@ -216,7 +217,7 @@ struct Validated {
     sessions: Arc<Sessions>,
     /// Runs the search, and aborts the check if that does.
     validate: Box<dyn Fn() + Send + Sync>,
-    restrictions: Vec<&'static str>,
+    restrictions: Vec<Restriction>,
     once: Once,
 }
 
@@ -245,13 +246,8 @@ impl Simulator for Validated {
     fn profile(&self, scope: &Scope) -> Profile {
         self.once.call_once_force(|_| (self.validate)());
         let mut profile = self.simulator.profile(scope);
-        let restrictions = self
-            .restrictions
-            .iter()
-            .chain(&[restriction::LOST_RESPONSES]);
-        profile
-            .restrictions
-            .extend(restrictions.map(|text| (*text).to_owned()));
+        profile.restrictions.extend_from_slice(&self.restrictions);
+        profile.restrictions.push(Restriction::LostResponses);
         let id_order = IdOrder::of(scope, &*self.sessions);
         profile
             .restrictions

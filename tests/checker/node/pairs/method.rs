@@ -115,8 +115,8 @@ fn five_nodes_are_proved_with_witnesses() {
     );
     assert_eq!(proof.audited_steps, proof.steps);
     assert_eq!(
-        assurance.restrictions,
-        ["a step's writes precede its crash"]
+        assurance.restrictions_line().unwrap(),
+        "restrictions: a step's writes precede its crash"
     );
     assert!(checked.steps("all_agree").unwrap() >= 5, "{checked}");
     assert!(
