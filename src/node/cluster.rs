@@ -7,6 +7,7 @@ use std::fmt::{self, Debug};
 use std::sync::Arc;
 use std::time::Duration;
 
+use concord_checker::cluster::extension::ProtocolExtension;
 use concord_checker::cluster::{
     self, Action, Cause, Effect, Packet, Protocol, Seen, State, call_of, letter,
 };
@@ -529,18 +530,8 @@ impl Protocol for Adapter {
         machine
     }
 
-    fn before_first_start(&self, node: usize) -> Option<Machine> {
-        // A start without messages has the outcomes of a crash right after it, and one with choices is a step already.
-        let start = self.table.react(&Step::start(node as u8, self.count));
-        (!start.answer.sends.is_empty()).then(|| Machine::starting(node, Disk::Blank))
-    }
-
     fn disk<'a>(&self, machine: &'a Machine) -> &'a Disk {
         &machine.disk
-    }
-
-    fn replace_disk(&self, old: &Disk, new: Disk) -> Disk {
-        new.with_ids(old.fresh_ids())
     }
 
     fn apply(&self, disk: &mut Disk, write: &Disk) {
@@ -591,10 +582,6 @@ impl Protocol for Adapter {
         self.merges && message.is_repeated
     }
 
-    fn always_coalesces(&self) -> bool {
-        true
-    }
-
     fn delays_timers(&self, message: &Message) -> bool {
         message.by_timer
     }
@@ -607,143 +594,8 @@ impl Protocol for Adapter {
         self.scenario.restrictions(self.table.has_durations())
     }
 
-    fn deepenings(&self) -> Vec<Deepening> {
-        if self.is_simplified {
-            return Vec::new();
-        }
-        // Without merges, the messages of a periodic timer can pile up forever.
-        let unmerged = Deepening {
-            bound: UNMERGED,
-            to: 1,
-            max_states: MAX_PARTIAL_STATES,
-            kinds: vec!["timer", "timeout"],
-            is_refinement: true,
-        };
-        // Drift multiplies the zones of periodic timers.
-        let drift = Deepening {
-            bound: CLOCK_DRIFT,
-            to: MILLION / 100,
-            max_states: MAX_PARTIAL_STATES,
-            kinds: vec!["timeout"],
-            is_refinement: false,
-        };
-        let mut deepenings = Vec::new();
-        if self.merges && self.scenario.may_merge() {
-            deepenings.push(unmerged);
-        }
-        if self.scenario.clock_drift.is_none() {
-            deepenings.push(drift);
-        }
-        deepenings
-    }
-
     fn omissions(&self) -> Vec<Omission> {
         self.timer_coverage.omissions(&self.scenario)
-    }
-
-    fn times(model: &Model, states: &[State<Self>], actions: &[Action<Self>]) -> Vec<Duration> {
-        paths::times(model, states, actions)
-    }
-
-    fn spurious(
-        model: &Model,
-        property: &str,
-        states: &[State<Self>],
-        actions: &[Action<Self>],
-        cycle_start: Option<usize>,
-    ) -> Option<String> {
-        paths::spurious(model, property, states, actions, cycle_start)
-    }
-
-    fn faulty_nodes(&self) -> u8 {
-        self.scenario.faulty_mask()
-    }
-
-    fn is_due(&self, state: &State<Self>, node: u8, tick: &Tick) -> bool {
-        if self.scenario.slow_timers && self.is_timer(tick) && self.segment_count(state) > 0 {
-            return false;
-        }
-        match tick {
-            Tick::Timeout(name) => {
-                (state.ghost().clocks).is_due(self.scenario.timing(), node, name)
-            }
-            _ => true,
-        }
-    }
-
-    fn has_connections(&self) -> bool {
-        self.has_connections
-    }
-
-    fn connection_ticks(
-        &self,
-        state: &State<Self>,
-        node: u8,
-        may_lose: bool,
-        is_cut: &dyn Fn(u8, u8) -> bool,
-    ) -> Vec<Tick> {
-        let moves = self.moves(state, node, may_lose, is_cut);
-        moves.into_iter().map(Tick::Connection).collect()
-    }
-
-    fn is_loss(&self, tick: &Tick) -> bool {
-        matches!(tick, Tick::Connection(taken) if taken.kind.is_loss())
-    }
-
-    fn connections_throttle(&self, state: &State<Self>, node: u8, tick: &Tick, max: u8) -> bool {
-        let (Tick::Timer(name) | Tick::Timeout(name)) = tick else {
-            return false;
-        };
-        self.has_connections && state.ghost().traffic.throttles(&(node, name.clone()), max)
-    }
-
-    fn connection_messages(&self, ghost: &Ghost) -> Vec<String> {
-        ghost
-            .traffic
-            .streams
-            .in_flight(&|body| self.table.describe(body))
-    }
-
-    fn connection_message(&self, tick: &Tick) -> Option<String> {
-        let Tick::Connection(taken) = tick else {
-            return None;
-        };
-        taken.in_flight_text(&|body| self.table.describe(body))
-    }
-
-    fn connection_step(&self, tick: &Tick) -> Option<(String, Mark)> {
-        let Tick::Connection(taken) = tick else {
-            return None;
-        };
-        let describe = |body: &Json| self.table.describe(body);
-        let kind = match taken.kind {
-            MoveKind::Deliver => MarkKind::Message,
-            MoveKind::Lose | MoveKind::Drop => MarkKind::Lost,
-            _ => MarkKind::Fault,
-        };
-        let mut mark = Mark::new(kind, letter(taken.to));
-        if let Some(segment) = taken.segment_text(&describe) {
-            mark = mark.from(letter(taken.from)).saying(segment);
-        }
-        Some((taken.text(&describe), mark))
-    }
-
-    fn observes_removals(&self) -> bool {
-        self.scenario.timing().max_delay.is_some()
-    }
-
-    fn observe_removal(
-        &self,
-        ghost: &mut Ghost,
-        packet: &Packet<Message>,
-        copy: u8,
-        is_delivery: bool,
-    ) {
-        let clock = Clock::message(packet.from, packet.to, &packet.message);
-        ghost.clocks.remove_message(&clock, copy);
-        if !is_delivery {
-            ghost.clocks.elapse(self.scenario.timing());
-        }
     }
 
     fn ready(&self, machine: &Machine, _: &Message) -> bool {
@@ -753,21 +605,6 @@ impl Protocol for Adapter {
     fn may_call(&self, machine: &Machine, call: &Call) -> bool {
         machine.phase == Phase::Idle
             && (*call != Call::Offered || machine.has_offers() || self.is_simplified)
-    }
-
-    fn max_calls(&self) -> Option<usize> {
-        self.max_calls
-    }
-
-    fn has_unfinished_steps(&self) -> bool {
-        !self.is_simplified
-    }
-
-    fn is_busy(&self, machine: &Machine) -> bool {
-        matches!(
-            machine.phase,
-            Phase::Starting | Phase::Offering(_) | Phase::Choosing(..)
-        )
     }
 
     fn ticks(&self, machine: &Machine) -> Vec<Tick> {
@@ -885,11 +722,6 @@ impl Protocol for Adapter {
         names
     }
 
-    fn timer_names(&self) -> Vec<&'static str> {
-        let timeout = self.scenario.delays_timeouts().then_some("timeout");
-        ["timer"].into_iter().chain(timeout).collect()
-    }
-
     fn is_optional(&self, kind: &str) -> bool {
         // The user has not asked for the default faults, and those of messages cannot strike a connection.
         let is_default = self.scenario.has_default_faults && ["duplicate", "lose"].contains(&kind);
@@ -958,6 +790,186 @@ impl Protocol for Adapter {
             },
             Tick::Connection(taken) => taken.text(&|body| self.table.describe(body)),
         }
+    }
+
+    fn extension(&self) -> &impl ProtocolExtension<Self> {
+        self
+    }
+}
+
+impl ProtocolExtension<Self> for Adapter {
+    fn replace_disk(&self, old: &Disk, new: Disk) -> Disk {
+        new.with_ids(old.fresh_ids())
+    }
+
+    fn has_unfinished_steps(&self) -> bool {
+        !self.is_simplified
+    }
+
+    fn is_busy(&self, machine: &Machine) -> bool {
+        matches!(
+            machine.phase,
+            Phase::Starting | Phase::Offering(_) | Phase::Choosing(..)
+        )
+    }
+
+    fn before_first_start(&self, node: usize) -> Option<Machine> {
+        // A start without messages has the outcomes of a crash right after it, and one with choices is a step already.
+        let start = self.table.react(&Step::start(node as u8, self.count));
+        (!start.answer.sends.is_empty()).then(|| Machine::starting(node, Disk::Blank))
+    }
+
+    fn max_calls(&self) -> Option<usize> {
+        self.max_calls
+    }
+
+    fn faulty_nodes(&self) -> u8 {
+        self.scenario.faulty_mask()
+    }
+
+    fn timer_names(&self, _: &Self) -> Vec<&'static str> {
+        let timeout = self.scenario.delays_timeouts().then_some("timeout");
+        ["timer"].into_iter().chain(timeout).collect()
+    }
+
+    fn always_coalesces(&self) -> bool {
+        true
+    }
+
+    fn is_due(&self, state: &State<Self>, node: u8, tick: &Tick) -> bool {
+        if self.scenario.slow_timers && self.is_timer(tick) && self.segment_count(state) > 0 {
+            return false;
+        }
+        match tick {
+            Tick::Timeout(name) => {
+                (state.ghost().clocks).is_due(self.scenario.timing(), node, name)
+            }
+            _ => true,
+        }
+    }
+
+    fn connection_ticks(
+        &self,
+        state: &State<Self>,
+        node: u8,
+        may_lose: &dyn Fn() -> bool,
+        is_cut: &dyn Fn(u8, u8) -> bool,
+    ) -> Vec<Tick> {
+        if !self.has_connections {
+            return Vec::new();
+        }
+        let moves = self.moves(state, node, may_lose(), is_cut);
+        moves.into_iter().map(Tick::Connection).collect()
+    }
+
+    fn is_loss(&self, tick: &Tick) -> bool {
+        matches!(tick, Tick::Connection(taken) if taken.kind.is_loss())
+    }
+
+    fn connections_throttle(&self, state: &State<Self>, node: u8, tick: &Tick, max: u8) -> bool {
+        let (Tick::Timer(name) | Tick::Timeout(name)) = tick else {
+            return false;
+        };
+        self.has_connections && state.ghost().traffic.throttles(&(node, name.clone()), max)
+    }
+
+    fn connection_messages(&self, ghost: &Ghost) -> Vec<String> {
+        ghost
+            .traffic
+            .streams
+            .in_flight(&|body| self.table.describe(body))
+    }
+
+    fn connection_message(&self, tick: &Tick) -> Option<String> {
+        let Tick::Connection(taken) = tick else {
+            return None;
+        };
+        taken.in_flight_text(&|body| self.table.describe(body))
+    }
+
+    fn connection_step(&self, tick: &Tick) -> Option<(String, Mark)> {
+        let Tick::Connection(taken) = tick else {
+            return None;
+        };
+        let describe = |body: &Json| self.table.describe(body);
+        let kind = match taken.kind {
+            MoveKind::Deliver => MarkKind::Message,
+            MoveKind::Lose | MoveKind::Drop => MarkKind::Lost,
+            _ => MarkKind::Fault,
+        };
+        let mut mark = Mark::new(kind, letter(taken.to));
+        if let Some(segment) = taken.segment_text(&describe) {
+            mark = mark.from(letter(taken.from)).saying(segment);
+        }
+        Some((taken.text(&describe), mark))
+    }
+
+    fn observes_removals(&self) -> bool {
+        self.scenario.timing().max_delay.is_some()
+    }
+
+    fn observe_removal(
+        &self,
+        ghost: &mut Ghost,
+        packet: &Packet<Message>,
+        copy: u8,
+        is_delivery: bool,
+    ) {
+        let clock = Clock::message(packet.from, packet.to, &packet.message);
+        ghost.clocks.remove_message(&clock, copy);
+        if !is_delivery {
+            ghost.clocks.elapse(self.scenario.timing());
+        }
+    }
+
+    fn deepenings(&self) -> Vec<Deepening> {
+        if self.is_simplified {
+            return Vec::new();
+        }
+        // Without merges, the messages of a periodic timer can pile up forever.
+        let unmerged = Deepening {
+            bound: UNMERGED,
+            to: 1,
+            max_states: MAX_PARTIAL_STATES,
+            kinds: vec!["timer", "timeout"],
+            is_refinement: true,
+        };
+        // Drift multiplies the zones of periodic timers.
+        let drift = Deepening {
+            bound: CLOCK_DRIFT,
+            to: MILLION / 100,
+            max_states: MAX_PARTIAL_STATES,
+            kinds: vec!["timeout"],
+            is_refinement: false,
+        };
+        let mut deepenings = Vec::new();
+        if self.merges && self.scenario.may_merge() {
+            deepenings.push(unmerged);
+        }
+        if self.scenario.clock_drift.is_none() {
+            deepenings.push(drift);
+        }
+        deepenings
+    }
+
+    fn times(
+        &self,
+        model: &Model,
+        states: &[State<Self>],
+        actions: &[Action<Self>],
+    ) -> Vec<Duration> {
+        paths::times(model, states, actions)
+    }
+
+    fn spurious(
+        &self,
+        model: &Model,
+        property: &str,
+        states: &[State<Self>],
+        actions: &[Action<Self>],
+        cycle_start: Option<usize>,
+    ) -> Option<String> {
+        paths::spurious(model, property, states, actions, cycle_start)
     }
 }
 

@@ -7,6 +7,7 @@ use concord_search::identifier::Identifier;
 
 use super::Cluster;
 use super::bounds::{Faults, Timers};
+use super::extension::ProtocolExtension as _;
 use super::interruption::Interruption;
 use super::link_fault::DROP;
 use super::outage::{BACK_UP, CUT_LINK, DIE};
@@ -285,14 +286,11 @@ impl<P: Protocol> Cluster<P> {
 
     /// Returns the steps of connections that are enabled at a running node.
     pub(super) fn connection_ticks(&self, state: &State<P>, node: u8) -> Vec<P::Tick> {
-        // Reading the budgets would make the memoized actions of any protocol depend on them.
-        if !self.protocol.has_connections() {
-            return Vec::new();
-        }
-        let may_lose = state.message_faults().losses > 0;
+        let may_lose = || state.message_faults().losses > 0;
         let is_cut = |from, to| state.network.is_cut(from, to);
         self.protocol
-            .connection_ticks(state, node, may_lose, &is_cut)
+            .extension()
+            .connection_ticks(state, node, &may_lose, &is_cut)
     }
 
     /// Returns the remaining budgets for the faults of a node, each capped at 1.
@@ -307,12 +305,12 @@ impl<P: Protocol> Cluster<P> {
 
     /// Returns whether faults can affect any of the nodes in a bit mask.
     pub(super) fn is_faulty(&self, nodes: u8) -> bool {
-        self.protocol.faulty_nodes() & nodes != 0
+        self.protocol.extension().faulty_nodes() & nodes != 0
     }
 
     /// Returns whether the bounds on timers let a node's pending timer fire now.
     pub(super) fn fires(&self, state: &State<P>, node: u8, tick: &P::Tick) -> bool {
-        if !self.protocol.is_due(state, node, tick) {
+        if !self.protocol.extension().is_due(state, node, tick) {
             return false;
         }
         if !self.protocol.is_timer(tick) {
@@ -586,7 +584,7 @@ impl<P: Protocol> Cluster<P> {
                 let ticket = protocol.ticket_text(*ticket);
                 format!("{kind} {ticket} of {}", letter(*node))
             }
-            ActionOf::Tick { node, tick } => match protocol.connection_step(tick) {
+            ActionOf::Tick { node, tick } => match protocol.extension().connection_step(tick) {
                 Some((text, _)) => text,
                 None => format!("{} at {}", protocol.tick_text(tick), letter(*node)),
             },

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::Cluster;
 use super::environment::TIMER_MESSAGES;
+use super::extension::ProtocolExtension as _;
 use super::link_fault::DROP;
 use super::outage::{BACK_UP, CUT_LINK, DIE};
 use super::protocol::Protocol;
@@ -328,7 +329,14 @@ impl<P: Protocol> Cluster<P> {
         let mut printed = vec![
             ("replicas", bounds.replicas.into()),
             ("clients", bounds.clients.len().into()),
-            ("calls", self.protocol.max_calls().unwrap_or(calls).into()),
+            (
+                "calls",
+                self.protocol
+                    .extension()
+                    .max_calls()
+                    .unwrap_or(calls)
+                    .into(),
+            ),
             ("started", bounds.started.into()),
             ("order", json!(bounds.order)),
             ("links", json!(bounds.links)),

@@ -9,6 +9,7 @@ use concord_search::restriction::Restriction;
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter};
 use super::bounds::{Links, Order, Publications, Timers};
+use super::extension::ProtocolExtension as _;
 use super::network::Timer;
 use super::protocol::Protocol;
 use super::state::State;
@@ -75,7 +76,7 @@ impl<P: Protocol> Cluster<P> {
 
     /// Returns the first node whose step is unfinished. No other action can occur until it is finished.
     pub(super) fn busy_node(&self, state: &State<P>) -> Option<u8> {
-        if !self.protocol.has_unfinished_steps() {
+        if !self.protocol.extension().has_unfinished_steps() {
             return None;
         }
         let mut hosts = state.hosts.iter();
@@ -107,16 +108,19 @@ impl<P: Protocol> Cluster<P> {
         let max = self.environment.timer_messages;
         max > 0
             && ((state.network.throttled(max)).contains(&timer::<P>(node, tick))
-                || self.protocol.connections_throttle(state, node, tick, max))
+                || self
+                    .protocol
+                    .extension()
+                    .connections_throttle(state, node, tick, max))
     }
 
     pub(super) fn deepenings(&self) -> Vec<Deepening> {
-        let own = self.protocol.deepenings();
+        let own = self.protocol.extension().deepenings();
         let timers = self.environment.deepens.then(|| Deepening {
             bound: TIMER_MESSAGES,
             to: u64::from(self.environment.timer_messages) + 1,
             max_states: 1_000_000,
-            kinds: self.protocol.timer_names(),
+            kinds: self.protocol.extension().timer_names(&self.protocol),
             is_refinement: false,
         });
         own.into_iter().chain(timers).collect()
@@ -154,14 +158,19 @@ impl<P: Protocol> Cluster<P> {
     /// Returns the ways in which the cluster is gentler than a real one, given which action kinds `occurred`.
     pub(super) fn network_restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
         let bounds = &self.bounds;
-        let has_timers = self.protocol.timer_names().into_iter().any(occurred);
+        let has_timers = self
+            .protocol
+            .extension()
+            .timer_names(&self.protocol)
+            .into_iter()
+            .any(occurred);
         let is_simplified = !self.is_real() && occurred("deliver");
         let crashes = bounds.faults.crashes > 0;
         let max = self.environment.timer_messages;
         // A resumed search may not repeat a merge.
         let may_merge = is_simplified
             && bounds.order == Order::Unordered
-            && self.protocol.retransmissions().is_none();
+            && self.protocol.extension().retransmissions().is_none();
         // A start that sends nothing has the outcomes of a crash right after it.
         let has_atomic_start = self.is_real()
             && self.initial().network.packets().iter().any(|packet| {

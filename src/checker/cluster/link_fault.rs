@@ -2,6 +2,7 @@
 
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter};
+use super::extension::ProtocolExtension as _;
 use super::network::{Packet, link_bit};
 use super::protocol::Protocol;
 use super::state::State;
@@ -29,7 +30,7 @@ impl<P: Protocol> Cluster<P> {
             let sides = [*group, !group & self.all_nodes()];
             sides
                 .iter()
-                .any(|side| side & !self.protocol.faulty_nodes() == 0)
+                .any(|side| side & !self.protocol.extension().faulty_nodes() == 0)
         };
         let groups = (1..self.all_nodes()).filter(is_allowed);
         // A group and its complement give the same symmetric partition.

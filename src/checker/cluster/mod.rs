@@ -27,8 +27,8 @@
 //!   answer, and history variables. The built-in systems implement it.
 //! - [`Replica`] supports symmetry reduction for a node that has one timer and whose whole state is durable.
 //!
-//! `Check::new` and `concord::model` recognize a cluster, unless another type wraps it. They check the properties that
-//! you gave to [`Cluster::new`], and memoize each node's steps, so predicates and nodes must have no side effects.
+//! [`Check::cluster`](crate::Check::cluster) starts the check of a cluster. It checks the properties that
+//! you gave to [`Cluster::new`], and memoizes each node's steps, so predicates and nodes must have no side effects.
 //! `--bound` changes `replicas`, `calls` and the maximum number of each fault.
 
 use std::sync::atomic::{AtomicBool, AtomicU32};
@@ -38,8 +38,8 @@ use concord_search::identifier::Identifier;
 use concord_search::memo::Machine;
 use concord_search::model::logged::{Candidates, Request};
 use concord_search::model::{
-    Bound, Bounds, Checkable, Claim, Deepening, Lane, Mark, Predicate, Restore, Tabling, Wanted,
-    probe, safety,
+    Bound, Bounds, Checkable, Claim, Deepening, Lane, Mark, ModelExtension, Predicate, Restore,
+    Tabling, Wanted, withheld,
 };
 use concord_search::omission::Omission;
 use concord_search::readable;
@@ -52,6 +52,7 @@ mod bounds;
 mod change;
 mod departures;
 mod environment;
+pub mod extension;
 mod interruption;
 mod link_fault;
 mod logged;
@@ -75,11 +76,8 @@ pub use protocol::{Cause, Effect, Event, Protocol, Seen, call_of, changing, toke
 pub use replica::{Outbox, Replica, Replicas, replicas};
 pub use state::{Client, Counts, Host, Running, State};
 
-/// A deprecated alias of [`State`]. It used to name a separate struct that held the history variables.
-#[deprecated(note = "history is a field of `State`")]
-pub type Past<P> = State<P>;
-
 use environment::{Environment, TIMER_MESSAGES};
+use extension::ProtocolExtension as _;
 use memo::Memoized;
 use outage::Outages;
 use saved_counterexamples::{IDENTICAL_CALLS, RESERVED_POINTS};
@@ -222,8 +220,7 @@ impl<P: Protocol> Model for Cluster<P> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        probe::offer::<Self>();
-        safety(&(self.claims)(self))
+        withheld(&(self.claims)(self))
     }
 }
 
@@ -257,10 +254,6 @@ impl<P: Protocol> Checkable for Cluster<P> {
 
     fn instance_of(&self, action: &Action<P>) -> u64 {
         self.instance(action, &Identifier::default())
-    }
-
-    fn exact_instance_of(&self, action: &Action<P>, keys: &Identifier) -> u64 {
-        self.instance(action, keys)
     }
 
     fn may_terminate(&self, state: &State<P>) -> bool {
@@ -312,23 +305,6 @@ impl<P: Protocol> Checkable for Cluster<P> {
         self.protocol.logged_counters()
     }
 
-    fn logged_actions(
-        &self,
-        state: &State<P>,
-        request: &Request<'_>,
-    ) -> Option<Candidates<Action<P>>> {
-        self.line_actions(state, request)
-    }
-
-    fn logged_step(&self, state: &State<P>, action: Action<P>) -> Option<State<P>> {
-        self.line_step(state, &action)
-    }
-
-    fn lifts(&self, bound: &str) -> bool {
-        let mut faults = self.bounds.faults.named().into_iter();
-        bound == "calls" || faults.any(|(name, _)| name == bound)
-    }
-
     fn lanes(&self, initial: &State<P>) -> Vec<Lane> {
         self.all_lanes(initial)
     }
@@ -365,37 +341,8 @@ impl<P: Protocol> Checkable for Cluster<P> {
         faults
     }
 
-    fn premises(&self) -> Vec<(Omission, Predicate<Self>)> {
-        // A restart has no action kind of its own.
-        let restarts = self.outages.restarts;
-        let has_restarted: Predicate<Self> =
-            |_, state| state.hosts.iter().any(|host| host.outages().restarts > 0);
-        let omission = Omission::of_fault("restarts", restarts);
-        Vec::from_iter((restarts > 0).then_some((omission, has_restarted)))
-    }
-
-    fn deepening(&self) -> Vec<Deepening> {
-        self.deepenings()
-    }
-
     fn omissions(&self) -> Vec<Omission> {
         self.protocol.omissions()
-    }
-
-    fn times(&self, states: &[State<P>], actions: &[Action<P>]) -> Vec<Duration> {
-        P::times(self, states, actions)
-    }
-
-    fn spurious(
-        &self,
-        property: &str,
-        states: &[State<P>],
-        actions: &[Action<P>],
-        cycle_start: Option<usize>,
-    ) -> Option<String> {
-        cycle_start
-            .and_then(|start| self.starved_timer(&states[start..], &actions[start..]))
-            .or_else(|| P::spurious(self, property, states, actions, cycle_start))
     }
 
     fn use_symmetry(&mut self) -> Result<(), String> {
@@ -405,6 +352,33 @@ impl<P: Protocol> Checkable for Cluster<P> {
 
     fn representative(&self, state: &State<P>) -> Option<State<P>> {
         (!self.listeners.is_empty()).then(|| self.sorted(state))
+    }
+
+    fn extension(&self) -> &impl ModelExtension<Self> {
+        self
+    }
+}
+
+impl<P: Protocol> ModelExtension<Self> for Cluster<P> {
+    fn exact_instance_of(&self, _: &Self, action: &Action<P>, keys: &Identifier) -> u64 {
+        self.instance(action, keys)
+    }
+
+    fn logged_actions(
+        &self,
+        state: &State<P>,
+        request: &Request<'_>,
+    ) -> Option<Candidates<Action<P>>> {
+        self.line_actions(state, request)
+    }
+
+    fn logged_step(&self, _: &Self, state: &State<P>, action: Action<P>) -> Option<State<P>> {
+        self.line_step(state, &action)
+    }
+
+    fn lifts(&self, bound: &str) -> bool {
+        let mut faults = self.bounds.faults.named().into_iter();
+        bound == "calls" || faults.any(|(name, _)| name == bound)
     }
 
     fn snapshot_bounds(&self) -> Option<Restore<Self>> {
@@ -428,6 +402,39 @@ impl<P: Protocol> Checkable for Cluster<P> {
             // The next search may merge nothing.
             *cluster.has_merged.get_mut() = false;
         }))
+    }
+
+    fn premises(&self) -> Vec<(Omission, Predicate<Self>)> {
+        // A restart has no action kind of its own.
+        let restarts = self.outages.restarts;
+        let has_restarted: Predicate<Self> =
+            |_, state| state.hosts.iter().any(|host| host.outages().restarts > 0);
+        let omission = Omission::of_fault("restarts", restarts);
+        Vec::from_iter((restarts > 0).then_some((omission, has_restarted)))
+    }
+
+    fn deepening(&self) -> Vec<Deepening> {
+        self.deepenings()
+    }
+
+    fn times(&self, states: &[State<P>], actions: &[Action<P>]) -> Vec<Duration> {
+        self.protocol.extension().times(self, states, actions)
+    }
+
+    fn spurious(
+        &self,
+        property: &str,
+        states: &[State<P>],
+        actions: &[Action<P>],
+        cycle_start: Option<usize>,
+    ) -> Option<String> {
+        cycle_start
+            .and_then(|start| self.starved_timer(&states[start..], &actions[start..]))
+            .or_else(|| {
+                self.protocol
+                    .extension()
+                    .spurious(self, property, states, actions, cycle_start)
+            })
     }
 
     fn tabling<'a>(&'a self, wanted: Wanted<'a, Self>) -> Option<Tabling<'a>> {

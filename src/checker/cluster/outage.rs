@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::Cluster;
 use super::actions::{Action, ActionOf};
 use super::change::{Change, CountsChange, NetworkChange};
+use super::extension::ProtocolExtension as _;
 use super::interruption::{Fault, Interruption};
 use super::protocol::{Effect, Protocol};
 use super::state::{Host, State, Writes};
@@ -174,7 +175,7 @@ impl<P: Protocol> Cluster<P> {
                 let image = host.image(&self.protocol, &[], kept.into());
                 // A record that no fault erases would keep equal backups apart.
                 let blank = self.protocol.blank(node.into());
-                let image = self.protocol.replace_disk(&blank, image);
+                let image = self.protocol.extension().replace_disk(&blank, image);
                 outages.backups += 1;
                 (node, host.clone().with_backup(Some(image)), 0)
             }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::Cluster;
 use super::bounds::Faults;
+use super::extension::ProtocolExtension as _;
 use super::protocol::Protocol;
 use super::state::{Host, State};
 
@@ -54,10 +55,10 @@ impl<P: Protocol> Cluster<P> {
         })
     }
 
-    /// Returns whether the clients have made fewer calls than [`Protocol::max_calls`].
+    /// Returns whether the clients have made fewer calls than [their maximum](super::extension::ProtocolExtension::max_calls).
     pub(super) fn has_calls_left(&self, state: &State<P>) -> bool {
         let made = || state.clients().iter().map(|it| usize::from(it.made));
-        (self.protocol.max_calls()).is_none_or(|max| made().sum::<usize>() < max)
+        (self.protocol.extension().max_calls()).is_none_or(|max| made().sum::<usize>() < max)
     }
 
     /// Returns the disk image of each live node: its machine's image, or its durable disk while it is stopped.

@@ -3,9 +3,8 @@
 use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
-use std::time::Duration;
 
-use concord_search::model::{Deepening, Mark, short_type_name};
+use concord_search::model::short_type_name;
 use concord_search::omission::Omission;
 use concord_search::readable;
 use concord_search::restriction::Restriction;
@@ -13,11 +12,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::Cluster;
-use super::actions::Action;
 use super::bounds::Faults;
-use super::network::Packet;
-use super::state::{Host, State};
+use super::extension::ProtocolExtension;
+use super::state::Host;
 
 /// A system that runs on a cluster: its state machine, its disk image, and the events that it handles.
 ///
@@ -156,7 +153,7 @@ use super::state::{Host, State};
 ///         ..ClusterBounds::default()
 ///     };
 ///     let cluster = Cluster::new(Highest, bounds, claims);
-///     Check::new(cluster).run().assert_holds();
+///     Check::cluster(cluster).run().assert_holds();
 /// }
 /// ```
 pub trait Protocol: Debug + Send + Sync + Sized + 'static {
@@ -206,12 +203,6 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         false
     }
 
-    /// Returns the disk that results if `new` replaces `old`. A protocol can thereby keep a record that no fault erases.
-    #[doc(hidden)]
-    fn replace_disk(&self, _old: &Self::Disk, new: Self::Disk) -> Self::Disk {
-        new
-    }
-
     /// Applies one write to a disk image.
     fn apply(&self, disk: &mut Self::Disk, write: &Self::Write);
 
@@ -242,17 +233,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
 
     /// Returns the number of the stream on which a message travels within its link. An ordered network keeps order only
     /// within a stream.
-    fn stream(&self, message: &Self::Message) -> u64 {
-        #[expect(
-            deprecated,
-            reason = "protocols written against the earlier name have only that"
-        )]
-        self.lane(message)
-    }
-
-    /// The earlier name of [`Protocol::stream`].
-    #[deprecated(note = "use `stream`")]
-    fn lane(&self, _message: &Self::Message) -> u64 {
+    fn stream(&self, _message: &Self::Message) -> u64 {
         0
     }
 
@@ -263,173 +244,14 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         false
     }
 
-    /// Returns the test of whether a step retransmits, given its cause, resulting machine and effects. The simplified
-    /// unordered network then merges only the messages of such steps. With `None`, it merges all equal messages.
-    #[doc(hidden)]
-    fn retransmissions(&self) -> Option<Retransmits<Self>> {
-        None
-    }
-
-    /// Returns whether [`Protocol::is_busy`] can return `true`.
-    #[doc(hidden)]
-    fn has_unfinished_steps(&self) -> bool {
-        false
-    }
-
-    /// Returns whether a machine is within a step, which one of its ticks continues. Nothing else happens meanwhile.
-    #[doc(hidden)]
-    fn is_busy(&self, _machine: &Self::Machine) -> bool {
-        false
-    }
-
-    /// Returns the maximum number of calls of all clients together, if that is less than their programs have.
-    #[doc(hidden)]
-    fn max_calls(&self) -> Option<usize> {
-        None
-    }
-
-    /// Returns the names of the ticks that are timers.
-    #[doc(hidden)]
-    fn timer_names(&self) -> Vec<&'static str> {
-        self.tick_names()
-    }
-
-    /// Returns whether [`Protocol::coalesces`] also applies while timers wait for their messages.
-    #[doc(hidden)]
-    fn always_coalesces(&self) -> bool {
-        false
-    }
-
-    /// Returns whether enough time can have passed for a node's tick.
-    #[doc(hidden)]
-    fn is_due(&self, _state: &State<Self>, _node: u8, _tick: &Self::Tick) -> bool {
-        true
-    }
-
-    /// Returns whether the history variables hold connections, whose steps are [ticks](Protocol::connection_ticks).
-    #[doc(hidden)]
-    fn has_connections(&self) -> bool {
-        false
-    }
-
-    /// Returns the steps of connections that are enabled at a running node. `is_cut` takes a sender and a receiver.
-    #[doc(hidden)]
-    fn connection_ticks(
-        &self,
-        _state: &State<Self>,
-        _node: u8,
-        _may_lose: bool,
-        _is_cut: &dyn Fn(u8, u8) -> bool,
-    ) -> Vec<Self::Tick> {
-        Vec::new()
-    }
-
-    /// Returns whether a tick spends one of the losses.
-    #[doc(hidden)]
-    fn is_loss(&self, _tick: &Self::Tick) -> bool {
-        false
-    }
-
-    /// Returns whether the connections of some link hold `max` messages of a node's timer.
-    #[doc(hidden)]
-    fn connections_throttle(
-        &self,
-        _state: &State<Self>,
-        _node: u8,
-        _tick: &Self::Tick,
-        _max: u8,
-    ) -> bool {
-        false
-    }
-
-    /// Returns the texts of the messages in flight on connections.
-    #[doc(hidden)]
-    fn connection_messages(&self, _ghost: &Self::Ghost) -> Vec<String> {
-        Vec::new()
-    }
-
-    /// Returns the text in `connection_messages` of the message that a tick delivers or drops.
-    #[doc(hidden)]
-    fn connection_message(&self, _tick: &Self::Tick) -> Option<String> {
-        None
-    }
-
-    /// Returns the text and the mark of a tick that is a step of a connection.
-    #[doc(hidden)]
-    fn connection_step(&self, _tick: &Self::Tick) -> Option<(String, Mark)> {
-        None
-    }
-
-    /// Returns the bit mask of the nodes that can crash or lose their data, and whose links can fail on the real network.
-    #[doc(hidden)]
-    fn faulty_nodes(&self) -> u8 {
-        u8::MAX
-    }
-
-    /// Returns the protocol's own restrictions, which are printed with the verdict.
-    #[doc(hidden)]
+    /// Returns the ways in which the protocol is smaller than the real system, which are printed with the verdict.
     fn restrictions(&self) -> Vec<Restriction> {
         Vec::new()
     }
 
-    /// Returns the searches that may follow the first one. They take precedence over that with more messages of each timer.
-    #[doc(hidden)]
-    fn deepenings(&self) -> Vec<Deepening> {
-        Vec::new()
-    }
-
-    /// Returns a node that is about to take its first start as an [unfinished step](Protocol::is_busy), so that a crash
-    /// can cut it short. Returns `None` if such a crash would add nothing.
-    #[doc(hidden)]
-    fn before_first_start(&self, _node: usize) -> Option<Self::Machine> {
-        None
-    }
-
-    /// Returns the protocol's own omissions of a complete search.
-    #[doc(hidden)]
+    /// Returns the omissions of a complete search that only the protocol can know.
     fn omissions(&self) -> Vec<Omission> {
         Vec::new()
-    }
-
-    /// Returns the time of each step of a path, or nothing if the path does not depend on time.
-    #[doc(hidden)]
-    fn times(
-        _cluster: &Cluster<Self>,
-        _states: &[State<Self>],
-        _actions: &[Action<Self>],
-    ) -> Vec<Duration> {
-        Vec::new()
-    }
-
-    /// Returns why a path is a counterexample only because of one of the protocol's restrictions. The arguments are
-    /// those of [`Checkable::spurious`](concord_search::model::Checkable::spurious).
-    #[doc(hidden)]
-    fn spurious(
-        _cluster: &Cluster<Self>,
-        _property: &str,
-        _states: &[State<Self>],
-        _actions: &[Action<Self>],
-        _cycle_start: Option<usize>,
-    ) -> Option<String> {
-        None
-    }
-
-    /// Returns whether to call [`Protocol::observe_removal`].
-    #[doc(hidden)]
-    fn observes_removals(&self) -> bool {
-        false
-    }
-
-    /// Updates the history variables when a message leaves the network. `copy` is its index among the equal ones, oldest
-    /// first. After a delivery, [`Protocol::observe`] follows.
-    #[doc(hidden)]
-    fn observe_removal(
-        &self,
-        _ghost: &mut Self::Ghost,
-        _packet: &Packet<Self::Message>,
-        _copy: u8,
-        _is_delivery: bool,
-    ) {
     }
 
     /// Returns whether the sender's timers wait for `message` under
@@ -499,7 +321,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     }
 
     /// Returns whether properties read the history variables, clients and faults only through accessors such as
-    /// [`State::ghost`], and never through fields.
+    /// [`State::ghost`](super::State::ghost), and never through fields.
     ///
     /// If so, a property is re-evaluated only when a part that it read differs. Otherwise it is also re-evaluated
     /// whenever the history variables, clients or faults differ.
@@ -569,12 +391,6 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     /// Returns the protocol's additional bounds, each with its name in reports.
     fn bounds(&self) -> Vec<(&'static str, Value)> {
         Vec::new()
-    }
-
-    /// Returns the size of a machine's heap allocations in bytes.
-    #[deprecated(note = "the checker measures the process's memory instead")]
-    fn heap_bytes(&self, _machine: &Self::Machine) -> usize {
-        0
     }
 
     /// Returns a disk's contents as a [`readable`] value.
@@ -658,9 +474,13 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     fn tick_text(&self, tick: &Self::Tick) -> String {
         self.tick_name(tick).to_owned()
     }
-}
 
-type Retransmits<P> = fn(&Cause<P>, &<P as Protocol>::Machine, &[Effect<P>]) -> bool;
+    /// Returns the further methods that only the checker's own protocols have.
+    #[doc(hidden)]
+    fn extension(&self) -> &impl ProtocolExtension<Self> {
+        &()
+    }
+}
 
 /// Returns the default readable form of a node's memory or history. Omits the fields `disk`, `settings`,
 /// `strategies`, `how`, `overlay`, `profile` and `layout`, which repeat the disk or never change.

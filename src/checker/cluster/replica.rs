@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 
 use super::Cluster;
 use super::bounds::{ClusterBounds, Faults};
+use super::extension::ProtocolExtension;
 use super::protocol::{Cause, Effect, Event, Protocol, Seen};
 
 /// A node that handles client calls, messages from other nodes, and one timer.
@@ -150,18 +151,6 @@ impl<R: Replica> Protocol for Replicas<R> {
         Vec::from_iter((R::TIMER.is_some() && replica.awaits_timer()).then_some(()))
     }
 
-    fn retransmissions(&self) -> Option<fn(&Cause<Self>, &R, &[Effect<Self>]) -> bool> {
-        Some(|cause, replica, effects| {
-            let is_unchanged = !matches!(effects.first(), Some(Effect::Write(_)));
-            match cause {
-                // A timer that does not stay set sends something new, such as a batch.
-                Cause::Event(Event::Tick(())) => replica.awaits_timer(),
-                Cause::Event(Event::Deliver { .. }) => is_unchanged && R::TIMER.is_some(),
-                _ => false,
-            }
-        })
-    }
-
     fn observe(&self, (): &mut (), _: &Seen<'_, Self>) {}
 
     fn write_name(&self, _: &R) -> &'static str {
@@ -198,5 +187,23 @@ impl<R: Replica> Protocol for Replicas<R> {
 
     fn has_publications(&self) -> bool {
         false
+    }
+
+    fn extension(&self) -> &impl ProtocolExtension<Self> {
+        self
+    }
+}
+
+impl<R: Replica> ProtocolExtension<Self> for Replicas<R> {
+    fn retransmissions(&self) -> Option<fn(&Cause<Self>, &R, &[Effect<Self>]) -> bool> {
+        Some(|cause, replica, effects| {
+            let is_unchanged = !matches!(effects.first(), Some(Effect::Write(_)));
+            match cause {
+                // A timer that does not stay set sends something new, such as a batch.
+                Cause::Event(Event::Tick(())) => replica.awaits_timer(),
+                Cause::Event(Event::Deliver { .. }) => is_unchanged && R::TIMER.is_some(),
+                _ => false,
+            }
+        })
     }
 }

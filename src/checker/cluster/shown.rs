@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter, link_text};
 use super::departures::Departures;
+use super::extension::ProtocolExtension as _;
 use super::network::Packet;
 use super::protocol::{Cause, Protocol};
 use super::state::{Host, State};
@@ -68,7 +69,7 @@ impl<P: Protocol> Cluster<P> {
         let packets = state.network.packets().iter();
         let packets =
             packets.map(|it| link_text(&message(&self.protocol, &it.message), it.from, it.to));
-        let packets = packets.chain(self.protocol.connection_messages(&state.ghost));
+        let packets = packets.chain(self.protocol.extension().connection_messages(&state.ghost));
         let calls = self.bounds.clients.iter().zip(&state.clients);
         let open = calls
             .filter(|(_, at)| at.waiting)
@@ -145,7 +146,12 @@ impl<P: Protocol> Cluster<P> {
         let mut segments = Departures::new();
         for (step, (action, pair)) in actions.iter().zip(states.windows(2)).enumerate() {
             packets.update(step, pair[0].network.packets().iter().cloned());
-            segments.update(step, self.protocol.connection_messages(&pair[0].ghost));
+            segments.update(
+                step,
+                self.protocol
+                    .extension()
+                    .connection_messages(&pair[0].ghost),
+            );
             let mut marks = Vec::new();
             self.mark(&pair[0], action, &mut marks);
             if let Some(arrow) = marks.iter_mut().find(|mark| mark.from.is_some()) {
@@ -194,7 +200,7 @@ impl<P: Protocol> Cluster<P> {
                 packets.oldest(&packet(*to, *from, message))
             }
             ActionOf::Tick { tick, .. } => {
-                segments.take(&self.protocol.connection_message(tick)?, 0)
+                segments.take(&self.protocol.extension().connection_message(tick)?, 0)
             }
             _ => None,
         }
@@ -237,10 +243,12 @@ impl<P: Protocol> Cluster<P> {
                 let node = self.node_of(*client) as u8;
                 at(MarkKind::Local, &node)
             }
-            ActionOf::Tick { node, tick } => match self.protocol.connection_step(tick) {
-                Some((_, mark)) => mark,
-                None => at(MarkKind::Local, node),
-            },
+            ActionOf::Tick { node, tick } => {
+                match self.protocol.extension().connection_step(tick) {
+                    Some((_, mark)) => mark,
+                    None => at(MarkKind::Local, node),
+                }
+            }
             ActionOf::GiveUp { node, .. }
             | ActionOf::Publish { node, .. }
             | ActionOf::Heal { node }

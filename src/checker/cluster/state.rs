@@ -10,6 +10,7 @@ use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 
 use super::bounds::Faults;
+use super::extension::ProtocolExtension as _;
 use super::link_fault::SPLIT;
 use super::network::{Network, Timer};
 use super::outage::HostOutages;
@@ -357,10 +358,10 @@ impl<P: Protocol> Host<P> {
         Self { outages, ..self }
     }
 
-    /// Returns whether the node is within a step; see [`Protocol::is_busy`].
+    /// Returns whether the node is within a step; see [`super::extension::ProtocolExtension::is_busy`].
     pub(super) fn is_busy(&self, protocol: &P) -> bool {
         self.note(View::runs);
-        (self.running.machine.as_ref()).is_some_and(|machine| protocol.is_busy(machine))
+        (self.running.machine.as_ref()).is_some_and(|machine| protocol.extension().is_busy(machine))
     }
 
     pub(super) fn owner(&self) -> Option<Timer> {
@@ -439,7 +440,9 @@ impl<P: Protocol> Host<P> {
             Some(backup) => P::Disk::clone(backup),
             None => protocol.blank(node),
         };
-        protocol.replace_disk(self.durable(protocol), new)
+        protocol
+            .extension()
+            .replace_disk(self.durable(protocol), new)
     }
 
     /// Returns the host after a step that resulted in `machine` and executed `effects`.

@@ -11,6 +11,7 @@ use super::Cluster;
 use super::actions::{Action, ActionOf, cost};
 use super::bounds::{Links, Order, Publications};
 use super::change::{Change, CountsChange, CrashUpdate, NetworkChange};
+use super::extension::ProtocolExtension as _;
 use super::interruption::{Fault, Interruption};
 use super::link_fault::SPLIT;
 use super::network::{Network, Packet, Timer};
@@ -83,7 +84,7 @@ impl<P: Protocol> Cluster<P> {
         if !self.may_crash_at_first_start(node) {
             return None;
         }
-        self.protocol.before_first_start(node)
+        self.protocol.extension().before_first_start(node)
     }
 
     /// Returns the first initial state.
@@ -399,6 +400,7 @@ impl<P: Protocol> Cluster<P> {
                 && self.bounds.order == Order::Unordered
                 && self
                     .protocol
+                    .extension()
                     .retransmissions()
                     .is_none_or(|test| test(&step.cause, &step.machine, &step.effects)),
             ..NetworkChange::default()
@@ -411,7 +413,9 @@ impl<P: Protocol> Cluster<P> {
         };
         match action {
             ActionOf::Call { client, .. } => tally.calls = Some(*client),
-            ActionOf::Tick { tick, .. } if self.protocol.is_loss(tick) => tally.cost.losses = 1,
+            ActionOf::Tick { tick, .. } if self.protocol.extension().is_loss(tick) => {
+                tally.cost.losses = 1
+            }
             ActionOf::Deliver { to, from, message }
             | ActionOf::Damage {
                 to, from, message, ..
@@ -509,6 +513,7 @@ impl<P: Protocol> Cluster<P> {
         } else if let Some(packet) = self.observed_removal(&change.traffic) {
             let ghost = Arc::make_mut(&mut state.ghost);
             self.protocol
+                .extension()
                 .observe_removal(ghost, packet, change.traffic.copy, false);
         }
         Some(state)
@@ -522,7 +527,7 @@ impl<P: Protocol> Cluster<P> {
         traffic
             .taken
             .as_ref()
-            .filter(|_| self.protocol.observes_removals())
+            .filter(|_| self.protocol.extension().observes_removals())
     }
 
     /// Applies a network change to the whole network or to one inbox.
@@ -546,7 +551,7 @@ impl<P: Protocol> Cluster<P> {
         }
         let is_absorbed = |network: &Network<P::Message>, packet: &Packet<P::Message>| {
             let coalesces = (self.environment.timer_messages == 0
-                || self.protocol.always_coalesces())
+                || self.protocol.extension().always_coalesces())
                 && self.protocol.coalesces(&packet.message);
             (traffic.merges || coalesces) && network.to(packet.to).contains(packet)
         };
@@ -604,7 +609,9 @@ impl<P: Protocol> Cluster<P> {
         let after = &hosts[node];
         let mut ghost = ghost.clone();
         if let Some(packet) = observation.delivered {
-            self.protocol.observe_removal(&mut ghost, packet, 0, true);
+            self.protocol
+                .extension()
+                .observe_removal(&mut ghost, packet, 0, true);
         }
         let seen = Seen {
             node,

@@ -8,7 +8,9 @@ use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::Rerun;
 use concord_search::invalid::refuse;
 use concord_search::limits::Limits;
-use concord_search::model::{self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, probe};
+use concord_search::model::{
+    self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, ModelExtension,
+};
 use concord_search::omission::Omission;
 use concord_search::readable;
 use concord_search::restriction::Restriction;
@@ -58,19 +60,13 @@ impl ConvergenceModel {
         let name = self.name.clone();
         let premises = coverage::premises(&self);
         let simulator = Arc::new(self.simulator(Reach::Bounds));
-        let mut check = Check::new(self).named(name).simulator(simulator);
+        let mut check = Check::with(model::Definition::lenient(), self)
+            .named(name)
+            .simulator(simulator);
         check.definition.premises = premises;
         // A panic ends an execution, so no other property can hold without these.
         check.definition.required = &[NO_PANIC, COMPARED];
         check.documented(properties).fail_fast()
-    }
-
-    /// Uses the replicas of another model whenever the bounds allow overtaken operations.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn overtaken_as(mut self, other: Self) -> Self {
-        self.overtaken_type = Some(other.data_type);
-        self
     }
 
     pub(super) fn current_type(&self) -> &Arc<dyn DataType> {
@@ -94,7 +90,6 @@ impl ConvergenceModel {
     }
 
     /// Disables partial-order reduction, which preserves only the properties of the model itself.
-    #[doc(hidden)]
     #[must_use]
     pub fn unreduced(mut self) -> Self {
         self.is_reduced = false;
@@ -102,7 +97,6 @@ impl ConvergenceModel {
     }
 
     /// Returns the number of replica inputs that this model and its clones have executed, not counting replays.
-    #[doc(hidden)]
     #[must_use]
     pub fn reactions(&self) -> usize {
         self.reactions.load(Ordering::Relaxed)
@@ -230,8 +224,7 @@ impl Model for ConvergenceModel {
     }
 
     fn properties(&self) -> Vec<stateright::Property<Self>> {
-        probe::offer::<Self>();
-        model::safety(&self.claims())
+        model::withheld(&self.claims())
     }
 
     fn format_action(&self, action: &Action) -> String {
@@ -269,11 +262,6 @@ impl Checkable for ConvergenceModel {
         bounds
     }
 
-    fn snapshot_bounds(&self) -> Option<model::Restore<Self>> {
-        let overtaken = self.bounds.overtaken;
-        Some(Box::new(move |model| model.bounds.overtaken = overtaken))
-    }
-
     fn kinds(&self) -> Vec<&'static str> {
         let is_possible = |kind: &Kind| kind.budget(&self.bounds) > 0;
         let has_messages = self.bounds.delivery != Delivery::Never
@@ -294,10 +282,6 @@ impl Checkable for ConvergenceModel {
 
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
         coverage::requested_faults(&self.bounds)
-    }
-
-    fn premises(&self) -> Vec<(Omission, model::Predicate<Self>)> {
-        Vec::from_iter(coverage::duplicate(&self.bounds))
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {
@@ -371,6 +355,17 @@ impl Checkable for ConvergenceModel {
         }
     }
 
+    fn extension(&self) -> &impl ModelExtension<Self> {
+        self
+    }
+}
+
+impl ModelExtension<Self> for ConvergenceModel {
+    fn snapshot_bounds(&self) -> Option<model::Restore<Self>> {
+        let overtaken = self.bounds.overtaken;
+        Some(Box::new(move |model| model.bounds.overtaken = overtaken))
+    }
+
     fn split(&self, action: &Action) -> Vec<Action> {
         if action.followers.is_empty() {
             return Vec::new();
@@ -387,5 +382,9 @@ impl Checkable for ConvergenceModel {
 
     fn confirm(&self, last: &State, actions: &[Action]) -> Result<(), String> {
         diagnosis::confirm(self, last, actions)
+    }
+
+    fn premises(&self) -> Vec<(Omission, model::Predicate<Self>)> {
+        Vec::from_iter(coverage::duplicate(&self.bounds))
     }
 }

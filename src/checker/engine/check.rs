@@ -31,6 +31,7 @@ use super::findings::Job;
 use super::plan::{Change, OpenCheck, Plan};
 use super::run::Search;
 use super::simulation::Walks;
+use crate::cluster::{Cluster, Protocol};
 #[cfg(feature = "logs")]
 use concord_logs::conformance::{Log, LogError, LogLine, Specification, Validated};
 
@@ -106,12 +107,11 @@ pub struct Check<M: Model> {
 impl<M: Model + 'static> Check<M> {
     /// Creates a check of the model's own properties, on one thread and without limits.
     ///
-    /// A [`Cluster`](crate::cluster::Cluster) also keeps its liveness properties, fairness, memoization, bounds, action
-    /// kinds, lanes and symmetry. For any other [`Checkable`] model, use [`Check::declared`]. For an `ActorModel`,
-    /// [`Check::actors`] is usually faster.
+    /// For a [`Checkable`] model, use [`Check::declared`]. A [`Cluster`] is refused, because it needs [`Check::cluster`].
+    /// For an `ActorModel`, [`Check::actors`] is usually faster.
     #[must_use]
     pub fn new(model: M) -> Self {
-        Self::with(Definition::of(&model), model)
+        Self::with(Definition::plain(), model)
     }
 
     /// Creates a check of the properties, fairness and bounds that the model declares through [`Checkable`].
@@ -158,7 +158,7 @@ impl<M: Model + 'static> Check<M> {
         check
     }
 
-    fn with(definition: Definition<M>, model: M) -> Self {
+    pub(crate) fn with(definition: Definition<M>, model: M) -> Self {
         Check {
             model,
             definition,
@@ -1112,6 +1112,15 @@ fn describe(
     // A rejected bound leaves the model as it was.
     let _ = owned.configure(&settings);
     Description::new(Arc::clone(model), options)
+}
+
+impl<P: Protocol> Check<Cluster<P>> {
+    /// Creates a check of a cluster, with its properties, fairness, bounds and restrictions. Each step of a node is
+    /// computed only once. [`Protocol`] has an example.
+    #[must_use]
+    pub fn cluster(cluster: Cluster<P>) -> Self {
+        Self::with(Definition::lenient(), cluster)
+    }
 }
 
 /// Converts a model to a check of its own properties, as [`Check::new`] does.

@@ -149,8 +149,7 @@ impl<'a> Search<'a> {
         // A property that the search could not see is unknown, so that the check does not pass without it.
         let omitted = model.schema().omitted.iter();
         for property in omitted.filter(|_| !model.options.safety_only) {
-            let why =
-                "`Model::properties` omits it; use `Check::declared`, or state it on the `Check`";
+            let why = "`Model::properties` omits them; use `Check::declared`";
             let finding = Finding::new(*property, Verdict::Unknown).because(why);
             findings.properties.push(finding);
         }

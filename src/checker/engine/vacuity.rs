@@ -25,11 +25,7 @@ pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
     let (variant, violates) = job.variant.unwrap_or_default();
     for name in violates {
         // A variant stays valid if this check leaves out the property that it violates.
-        let mut all = schema
-            .properties
-            .iter()
-            .chain(&schema.skipped)
-            .chain(&schema.omitted);
+        let mut all = schema.properties.iter().chain(&schema.skipped);
         let why = match all.find(|p| p.doc.name == *name).map(|p| p.kind) {
             // The checker adds `COMPUTABLE` itself, so no model declares it.
             None if *name != COMPUTABLE => "which is not one of its properties",

@@ -35,7 +35,7 @@ pub(super) fn search(model: Description<'static>, traversal: Traversal) -> Peer 
 
 pub(super) fn baseline(model: Description<'static>) -> Baseline<Adapter> {
     let adapter = Adapter(model.with(|options| options.is_search = true));
-    let mut definition = Definition::of(&adapter);
+    let mut definition = Definition::plain();
     for (property, compiled) in adapter.0.properties.iter().zip(&adapter.0.compiled.claims) {
         if let Expectation::Always(bit) | Expectation::Sometimes(bit) = *compiled {
             let holds = move |adapter: &Adapter, state: &State| adapter.0.holds(bit, state);

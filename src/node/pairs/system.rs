@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use concord_checker::cluster::extension::ProtocolExtension as _;
 use concord_checker::cluster::{
     self, ClusterBounds, Effect, Links, Protocol as _, call_of, letter,
 };

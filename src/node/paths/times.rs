@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use concord_checker::cluster::{Action, ActionOf, Protocol as _};
+use concord_checker::cluster::extension::ProtocolExtension as _;
+use concord_checker::cluster::{Action, ActionOf};
 
 use super::{State, ended_timers};
 use crate::Model;

@@ -140,7 +140,7 @@ pub fn check(table: &Arc<Table>, scenario: &Scenario, features: &Features) -> Ch
 pub(crate) fn check_of(model: Model, features: &Features) -> Check<Model> {
     let scenario = model.protocol.scenario.clone();
     let has_free_calls = model.protocol.max_calls.is_some();
-    let mut check = Check::new(model)
+    let mut check = Check::cluster(model)
         .parameter_fn("replicas", |model| model.protocol.count.into(), resize)
         // Otherwise a remaining fault would have to strike, and a restart could hide a divergence.
         .may_stop()

@@ -20,7 +20,6 @@ pub fn bounds<N: Into<serde_json::Value>>(
 }
 
 /// A larger value of a bound, under which a search is repeated up to a number of states.
-#[doc(hidden)]
 pub struct Deepening {
     pub bound: &'static str,
     pub to: u64,

@@ -2,7 +2,6 @@
 
 use std::fmt::Debug;
 use std::hash::Hash;
-use std::time::Duration;
 
 use crate::omission::Omission;
 use crate::restriction::Restriction;
@@ -12,11 +11,9 @@ use serde_json::Value;
 use stateright::Model;
 
 use super::declared::SERIALIZABLE;
-use super::logged::{Candidates, Request};
 use super::mark::mark_of;
-use super::{Bound, Bounds, Claim, Deepening, Lane, Mark, Predicate, Restore, Tabling, Wanted};
+use super::{Bound, Bounds, Claim, Lane, Mark, ModelExtension};
 use crate::digest::to_json;
-use crate::identifier::Identifier;
 use crate::readable;
 
 /// The error for symmetry reduction on a model that declares no symmetry.
@@ -69,12 +66,6 @@ pub trait Checkable:
         0
     }
 
-    /// Returns the action's fairness key like [`Checkable::instance_of`], but may use `keys` to avoid hash collisions.
-    #[doc(hidden)]
-    fn exact_instance_of(&self, action: &Self::Action, _keys: &Identifier) -> u64 {
-        self.instance_of(action)
-    }
-
     /// Returns whether the system may terminate in this state, which then does not count as a deadlock.
     fn may_terminate(&self, _state: &Self::State) -> bool {
         false
@@ -117,28 +108,6 @@ pub trait Checkable:
     /// Returns the names of the maps in [`Checkable::logged_state`] whose missing keys have the value 0.
     fn logged_counters(&self) -> &'static [&'static str] {
         &[]
-    }
-
-    /// Returns the actions that may explain a log line, or `None` to try those from [`Model::actions`].
-    #[doc(hidden)]
-    fn logged_actions(
-        &self,
-        _state: &Self::State,
-        _request: &Request<'_>,
-    ) -> Option<Candidates<Self::Action>> {
-        None
-    }
-
-    /// Applies an action like [`Model::next_state`], but also accepts those from [`Checkable::logged_actions`].
-    #[doc(hidden)]
-    fn logged_step(&self, state: &Self::State, action: Self::Action) -> Option<Self::State> {
-        self.next_state(state, action)
-    }
-
-    /// Returns whether [`Checkable::logged_actions`] can return actions that exceed the named bound.
-    #[doc(hidden)]
-    fn lifts(&self, _bound: &str) -> bool {
-        false
     }
 
     /// Returns whether [`Checkable::logged_action`] can return this kind.
@@ -194,107 +163,33 @@ pub trait Checkable:
         Vec::new()
     }
 
-    /// Returns whether the `eventually` property at this index must hold forever from some point on (`<>[]p`).
-    #[doc(hidden)]
-    fn is_for_good(&self, _claim: usize) -> bool {
-        false
-    }
-
-    /// Returns a function that restores the model's current bounds and symmetry setting. With `None`, the checker
-    /// resets each changed bound by name.
-    #[doc(hidden)]
-    fn snapshot_bounds(&self) -> Option<Restore<Self>> {
-        None
-    }
-
-    /// Returns the size of a state's heap allocations in bytes.
-    #[deprecated(note = "the checker measures the process's memory instead")]
-    fn heap_bytes(&self, _state: &Self::State) -> usize {
-        0
-    }
-
     /// Lists every action of a model whose [`Model::actions`] applies a partial-order reduction. Only searches use the
     /// reduction; random walks, replay and log validation use this list.
-    #[doc(hidden)]
     fn unreduced_actions(&self, state: &Self::State, actions: &mut Vec<Self::Action>) {
         self.actions(state, actions);
     }
 
-    /// Returns the individual steps of an action that partial-order reduction has merged, or an empty list for a single
-    /// step.
-    #[doc(hidden)]
-    fn split(&self, _action: &Self::Action) -> Vec<Self::Action> {
-        Vec::new()
-    }
-
-    /// Returns `action` with its references adjusted after counterexample shrinking has removed the earlier actions
-    /// `removed`.
-    #[doc(hidden)]
-    fn renumbered(&self, action: &Self::Action, _removed: &[Self::Action]) -> Self::Action {
-        action.clone()
-    }
-
-    /// Lets the model verify a counterexample before it is reported. An error makes the whole check invalid.
-    #[doc(hidden)]
-    fn confirm(&self, _last: &Self::State, _actions: &[Self::Action]) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Returns the restrictions to print with the verdict. `occurred` tells whether an action kind was taken.
-    #[doc(hidden)]
+    /// Returns the ways in which the model is smaller than the real system, which are printed with the verdict.
+    /// `occurred` tells whether an action kind was taken.
     fn restrictions(&self, _occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
         Vec::new()
     }
 
     /// Returns the name of each nonzero fault bound, with the action kinds that inject the fault. It is an omission if a
     /// complete search takes none of them.
-    #[doc(hidden)]
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
         Vec::new()
     }
 
-    /// Returns the model's own conditions for `Check::requires`, with their omissions.
-    #[doc(hidden)]
-    fn premises(&self) -> Vec<(Omission, Predicate<Self>)> {
-        Vec::new()
-    }
-
-    /// Returns the larger bounds under which a passing search is repeated in part. The first that applies is used.
-    #[doc(hidden)]
-    fn deepening(&self) -> Vec<Deepening> {
-        Vec::new()
-    }
-
     /// Returns the omissions of a complete search that only the model can know.
-    #[doc(hidden)]
     fn omissions(&self) -> Vec<Omission> {
         Vec::new()
     }
 
-    /// Returns the time of each step of a path, or nothing if the path does not depend on time.
+    /// Returns the further methods that only the checker's own models have.
     #[doc(hidden)]
-    fn times(&self, _states: &[Self::State], _actions: &[Self::Action]) -> Vec<Duration> {
-        Vec::new()
-    }
-
-    /// Returns why a counterexample is no execution of the real system, if it relies on a restriction of the model.
-    ///
-    /// A counterexample to liveness has a `cycle_start`. The cycle has no actions if the path stays in its last state.
-    #[doc(hidden)]
-    fn spurious(
-        &self,
-        _property: &str,
-        _states: &[Self::State],
-        _actions: &[Self::Action],
-        _cycle_start: Option<usize>,
-    ) -> Option<String> {
-        None
-    }
-
-    /// Returns the memoized form of this model, if it has one.
-    #[doc(hidden)]
-    fn tabling<'a>(&'a self, _wanted: Wanted<'a, Self>) -> Option<Tabling<'a>> {
-        None
+    fn extension(&self) -> &impl ModelExtension<Self> {
+        &()
     }
 }
 

@@ -11,7 +11,10 @@ use stateright::Model;
 
 use super::erased::AnyValue;
 use super::logged::{self, Candidates, Request};
-use super::{Action, Bound, Bounds, Checkable, Claim, Condition, Deepening, Lane, Mark, Predicate};
+use super::{
+    Action, Bound, Bounds, Checkable, Claim, Condition, Deepening, Lane, Mark, ModelExtension as _,
+    Predicate,
+};
 use crate::digest::{digest, to_json};
 use crate::fairness::Instance;
 use crate::identifier::Identifier;
@@ -21,7 +24,6 @@ use crate::memo::{Learner, Machine};
 pub type Restore<M> = Box<dyn Fn(&mut M) + Send + Sync>;
 
 /// The predicates, boundary and action classifier with which a model's memoized form is built.
-#[doc(hidden)]
 pub struct Wanted<'a, M: Model> {
     pub conditions: &'a [Condition<M>],
     pub boundary: Option<&'a Condition<M>>,
@@ -44,7 +46,6 @@ impl<M: Model> Wanted<'_, M> {
 type Classifier<'a, S, A> = Box<dyn Fn(Option<&S>, &A) -> (u16, Option<Instance>) + 'a>;
 
 /// The memoized form of a model: its memoization tables, and the adapter that fills them.
-#[doc(hidden)]
 pub struct Tabling<'a>(pub Box<dyn Learner + 'a>, pub Machine);
 
 type Premises<M> = fn(&M) -> Vec<(Omission, Predicate<M>)>;
@@ -69,21 +70,22 @@ impl<M: Checkable> SearchHooks<M> {
     pub(super) fn new() -> Self {
         SearchHooks {
             claims: M::claims,
-            premises: M::premises,
+            premises: |model| model.extension().premises(),
             kind_of: M::kind_of,
-            instance_of: M::exact_instance_of,
+            instance_of: |model, action, keys| {
+                model.extension().exact_instance_of(model, action, keys)
+            },
             unreduced_actions: M::unreduced_actions,
-            logged_step: M::logged_step,
+            logged_step: |model, state, action| model.extension().logged_step(model, state, action),
             may_terminate: M::may_terminate,
             representative: M::representative,
-            tabling: M::tabling,
+            tabling: |model, wanted| model.extension().tabling(wanted),
         }
     }
 }
 
 /// Function pointers to the remaining [`Checkable`] methods, which configure a model and explain its results.
 pub(super) struct SetupHooks<M: Model> {
-    pub(super) is_for_good: fn(&M, usize) -> bool,
     pub(super) use_symmetry: fn(&mut M) -> Result<(), String>,
     pub(super) changeable: fn(&mut M) -> Vec<(&'static str, Bound<'_>)>,
     pub(super) snapshot_bounds: fn(&M) -> Option<Restore<M>>,
@@ -95,10 +97,9 @@ impl<M: Checkable> SetupHooks<M> {
     #[inline(never)]
     pub(super) fn new() -> Self {
         SetupHooks {
-            is_for_good: M::is_for_good,
             use_symmetry: M::use_symmetry,
             changeable: M::changeable,
-            snapshot_bounds: M::snapshot_bounds,
+            snapshot_bounds: |model| model.extension().snapshot_bounds(),
             declared: |model| model,
         }
     }
@@ -218,7 +219,7 @@ impl<M: Checkable> Declared for M {
         request: &Request<'_>,
     ) -> Option<Candidates<Action>> {
         Some(logged::erase(
-            Checkable::logged_actions(self, state.get(), request)?,
+            self.extension().logged_actions(state.get(), request)?,
             0,
         ))
     }
@@ -228,7 +229,7 @@ impl<M: Checkable> Declared for M {
     }
 
     fn lifts(&self, bound: &str) -> bool {
-        Checkable::lifts(self, bound)
+        self.extension().lifts(bound)
     }
 
     fn logged_counters(&self) -> &'static [&'static str] {
@@ -245,15 +246,15 @@ impl<M: Checkable> Declared for M {
     }
 
     fn renumbered(&self, action: &dyn AnyValue, removed: &[&dyn AnyValue]) -> Rc<dyn AnyValue> {
-        Rc::new(Checkable::renumbered(self, action.get(), &cloned(removed)))
+        Rc::new(self.extension().renumbered(action.get(), &cloned(removed)))
     }
 
     fn confirm(&self, last: &dyn AnyValue, actions: &[&dyn AnyValue]) -> Result<(), String> {
-        Checkable::confirm(self, last.get(), &cloned(actions))
+        self.extension().confirm(last.get(), &cloned(actions))
     }
 
     fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>> {
-        let parts = Checkable::split(self, action.get()).into_iter();
+        let parts = self.extension().split(action.get()).into_iter();
         parts.map(|part| Rc::new(part) as _).collect()
     }
 
@@ -266,7 +267,7 @@ impl<M: Checkable> Declared for M {
     }
 
     fn deepening(&self) -> Vec<Deepening> {
-        Checkable::deepening(self)
+        self.extension().deepening()
     }
 
     fn omissions(&self) -> Vec<Omission> {
@@ -274,7 +275,7 @@ impl<M: Checkable> Declared for M {
     }
 
     fn times(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<Duration> {
-        Checkable::times(self, &cloned(states), &cloned(actions))
+        self.extension().times(&cloned(states), &cloned(actions))
     }
 
     fn spurious(
@@ -284,13 +285,8 @@ impl<M: Checkable> Declared for M {
         actions: &[&dyn AnyValue],
         cycle_start: Option<usize>,
     ) -> Option<String> {
-        Checkable::spurious(
-            self,
-            property,
-            &cloned(states),
-            &cloned(actions),
-            cycle_start,
-        )
+        self.extension()
+            .spurious(property, &cloned(states), &cloned(actions), cycle_start)
     }
 }
 

@@ -9,11 +9,11 @@ use stateright::Model;
 use super::bound::set_by_name;
 use super::declared::{Diagram, SearchHooks, SetupHooks, Tabling, Wanted};
 use super::logged::{LineActions, LineConstraint};
-use super::probe::probe;
+use super::property::{NEEDS_OWN_CHECK, OMITS_LIVENESS};
 use super::schema::Schema;
 use super::{
-    Action, Assumption, Bound, Breach, Checkable, Goal, Predicate, Property, PropertyInfo, State,
-    Stated,
+    Action, Assumption, Bound, Breach, Checkable, Goal, Kind, Predicate, Property, PropertyInfo,
+    State, Stated,
 };
 use crate::diagnostics::Diagnostics;
 use crate::fairness::Strength;
@@ -25,6 +25,7 @@ type NewProver<M> = Box<dyn Fn(&M) -> Arc<dyn Prover> + Send + Sync>;
 /// The name of the invariant that every state has an enabled action, unless the system has terminated.
 pub const NO_DEADLOCK: &str = "no_deadlock";
 const UNREGISTERED: &str = "a check from `Check::precompiled` runs only as part of a `Precompiled` model; use `Check::declared` instead";
+const NOT_PLAIN: &str = "`Check::new` would lose this model's liveness properties and restrictions; use `Check::cluster` for a cluster, and `ConvergenceModel::check` for a data type";
 
 type StateFn<M, T> = Arc<dyn Fn(&M, &<M as Model>::State) -> T + Send + Sync>;
 type Selector<M> = Box<dyn Fn(&<M as Model>::Action) -> bool + Send + Sync>;
@@ -164,7 +165,7 @@ pub struct Definition<M: Model> {
     pub parameters: Vec<Parameter<M>>,
     /// A boundary predicate that overrides [`Model::within_boundary`].
     pub boundary: Option<Condition<M>>,
-    /// A constructor of the model's memoized form that overrides [`Checkable::tabling`].
+    /// A constructor of the model's memoized form that overrides [`ModelExtension::tabling`](super::ModelExtension::tabling).
     pub memoizer: Option<Memoizer<M>>,
     /// A sequence diagram function that overrides [`Checkable::lanes`] and [`Checkable::marks`].
     pub diagram: Option<Illustrator<M>>,
@@ -178,12 +179,19 @@ pub struct Definition<M: Model> {
 }
 
 impl<M: Model + 'static> Definition<M> {
-    /// Returns the definition of a plain model, or of a cluster that is only known to be a `Model`.
-    pub fn of(model: &M) -> Self {
-        let (hooks, setup) = probe(model).0.unzip();
+    /// Returns the definition of a plain model.
+    pub fn plain() -> Self {
+        Self::new(None, false)
+    }
+
+    /// Like [`Definition::declared`], but an action kind may be undeclared, and logs name actions by `Debug` text.
+    pub fn lenient() -> Self
+    where
+        M: Checkable,
+    {
         Definition {
-            setup,
-            ..Self::new(hooks, false)
+            is_strict: false,
+            ..Self::declared()
         }
     }
 
@@ -407,9 +415,8 @@ fn add_declared<M: Model>(
     schema: &mut Schema,
 ) -> Vec<Predicate<M>> {
     let mut predicates = Vec::new();
-    for (index, claim) in (hooks.claims)(model).into_iter().enumerate() {
+    for claim in (hooks.claims)(model) {
         let property = PropertyInfo {
-            is_stable: (setup.is_for_good)(model, index),
             fairness: Some(claim.fairness),
             ..PropertyInfo::new(claim.name, claim.goal.kind())
         };
@@ -426,9 +433,18 @@ fn add_declared<M: Model>(
 fn add_plain<M: Model + 'static>(model: &M, schema: &mut Schema) -> Vec<Predicate<M>> {
     let mut predicates = Vec::new();
     for own in model.properties() {
-        (schema.properties).push(PropertyInfo::of_stateright(own.name, &own.expectation));
-        predicates.push(own.condition);
+        match own.name {
+            NEEDS_OWN_CHECK => schema.mistake = Some(NOT_PLAIN.to_owned()),
+            OMITS_LIVENESS => schema
+                .omitted
+                .push(PropertyInfo::new(own.name, Kind::Eventually)),
+            _ => {
+                schema
+                    .properties
+                    .push(PropertyInfo::of_stateright(own.name, &own.expectation));
+                predicates.push(own.condition);
+            }
+        }
     }
-    schema.omitted = probe(model).1;
     predicates
 }

@@ -31,7 +31,6 @@ pub struct LogLine<'a> {
 
 impl<'a> LogLine<'a> {
     /// Creates a line from its parts.
-    #[doc(hidden)]
     pub fn new(kinds: &'a [String], args: &'a Value, fields: &'a Value) -> Self {
         LogLine {
             kinds,
@@ -42,7 +41,6 @@ impl<'a> LogLine<'a> {
 }
 
 /// A request to a model for the actions that may explain a log line, or that may occur unlogged before it.
-#[doc(hidden)]
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
     pub line: LogLine<'a>,

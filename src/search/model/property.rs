@@ -3,8 +3,6 @@
 use serde::{Deserialize, Serialize};
 use stateright::{Expectation, Model};
 
-use super::probe;
-
 /// A state predicate. It is a plain function, so it reads any parameters from the model.
 pub type Predicate<M> = fn(&M, &<M as Model>::State) -> bool;
 
@@ -82,17 +80,32 @@ impl<M: Model> Goal<M> {
     }
 }
 
+/// The name of the property by which [`safety`] says that it has omitted liveness properties.
+pub(super) const OMITS_LIVENESS: &str = "liveness properties";
+/// The name of the property by which [`withheld`] says that `Check::new` must refuse a model.
+pub(super) const NEEDS_OWN_CHECK: &str = "needs its own check";
+
+/// Returns a property that always holds. Only its name matters, which tells `Check::new` what a generic `M: Model` hides.
+fn marker<M: Model>(name: &'static str) -> stateright::Property<M> {
+    stateright::Property::always(name, |_, _| true)
+}
+
+/// Returns the [`safety`] properties of a model that `Check::new` refuses, because a plain check would lose its
+/// liveness, bounds and restrictions. Stateright's own checkers accept it.
+pub fn withheld<M: Model>(claims: &[Claim<M>]) -> Vec<stateright::Property<M>> {
+    let mut properties = safety(claims);
+    properties.insert(0, marker(NEEDS_OWN_CHECK));
+    properties
+}
+
 /// Converts the safety properties to stateright's. Liveness properties are omitted, because stateright's `eventually`
-/// misses cycles.
+/// misses cycles. One property that always holds takes their place, and `Check::new` reports it as unknown.
 pub fn safety<M: Model>(claims: &[Claim<M>]) -> Vec<stateright::Property<M>> {
     let of = |claim: &Claim<M>| {
         let (expectation, condition) = match claim.goal {
             Goal::Always(condition) => (stateright::Expectation::Always, condition),
             Goal::Sometimes(condition) => (stateright::Expectation::Sometimes, condition),
-            Goal::Eventually(_) | Goal::LeadsTo(..) => {
-                probe::omit(PropertyInfo::new(claim.name, claim.goal.kind()));
-                return None;
-            }
+            Goal::Eventually(_) | Goal::LeadsTo(..) => return None,
         };
         Some(stateright::Property {
             expectation,
@@ -100,7 +113,12 @@ pub fn safety<M: Model>(claims: &[Claim<M>]) -> Vec<stateright::Property<M>> {
             condition,
         })
     };
-    claims.iter().filter_map(of).collect()
+    let has_liveness = claims.iter().any(|claim| claim.goal.is_liveness());
+    let omitted = has_liveness.then(|| marker(OMITS_LIVENESS));
+    omitted
+        .into_iter()
+        .chain(claims.iter().filter_map(of))
+        .collect()
 }
 
 /// The action kinds for which fairness is assumed. Each instance of a kind, such as the delivery of one message, has

@@ -95,8 +95,6 @@ impl Schema {
         self.documented = docs.unwrap_or_else(|| self.properties.iter().map(|p| p.doc).collect());
         self.documented.extend(added.iter().map(|p| p.doc));
         self.properties.extend(added);
-        let is_stated = |name| self.properties.iter().any(|p| p.doc.name == name);
-        self.omitted.retain(|omitted| !is_stated(omitted.doc.name));
     }
 
     /// Adds `no_deadlock`. If the command line asks for it, a selection of other properties keeps it.

@@ -699,12 +699,29 @@ fn actions_render_as_text_and_json() {
 fn disabled_actions_have_no_successor() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let state = initial(&model);
-    let nowhere: [Step; 9] = [
+    let nowhere: [Step; 15] = [
         ActionOf::Start { node: 0 },
         ActionOf::Start { node: 9 },
         ActionOf::Crash { node: 0, kept: 0 },
         ActionOf::Heal { node: 200 },
         ActionOf::Partition { node: 0 },
+        ActionOf::Die { node: 9 },
+        ActionOf::BackUp { node: 0, kept: 0 },
+        ActionOf::CutLink { to: 0, from: 1 },
+        ActionOf::PartitionGroups {
+            group: 1,
+            is_symmetric: true,
+        },
+        ActionOf::BackUpDuring {
+            action: Box::new(set(1)),
+            effects: 1,
+            kept: 1,
+        },
+        ActionOf::LoseDataDuring {
+            action: Box::new(set(1)),
+            effects: 1,
+            unsent: Vec::new(),
+        },
         set(2),
         deliver(1, 1),
         publish(1),
@@ -758,7 +775,11 @@ fn a_path_is_drawn_as_a_sequence_diagram() {
 fn stateright_properties_exclude_liveness() {
     let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
     let names: Vec<_> = model.properties().iter().map(|p| p.name).collect();
-    assert_eq!(names, ["acknowledged_survives", "converged"]);
+    let markers = ["needs its own check", "liveness properties"];
+    assert_eq!(
+        names,
+        [markers, ["acknowledged_survives", "converged"]].concat()
+    );
     assert_eq!(Checkable::claims(&model).len(), 3);
 }
 

@@ -169,7 +169,11 @@ fn bounds_enable_outages_and_stateright_finds_the_same_states() {
             model
         };
         let expected = model().checker().spawn_bfs().join().unique_state_count();
-        assert_eq!(Check::new(model()).run().states(), expected, "{names:?}");
+        assert_eq!(
+            Check::cluster(model()).run().states(),
+            expected,
+            "{names:?}"
+        );
         assert!(counts.insert(expected), "{names:?} adds no states");
     }
 }

@@ -122,7 +122,7 @@ fn reachable(cluster: Nodes) -> HashSet<State<Replicas<Node>>> {
             open.extend(cluster.next_states(&state));
         }
     }
-    let check = Check::new(cluster).allow("no_action:timer");
+    let check = Check::cluster(cluster).allow("no_action:timer");
     let checked = check.always("true", |_, _| true).run();
     checked.assert_holds();
     assert_eq!(checked.states(), visited.len());
@@ -209,7 +209,7 @@ fn equal_messages_stay_apart_on_both_networks() {
 fn simplified_network_merges_retransmissions_and_says_so() {
     let call = Call::Repeat(Message::Ping);
     let cluster = simplified(2, Order::Unordered, call, Faults::default());
-    let checked = Check::new(cluster).always("true", |_, _| true).run();
+    let checked = Check::cluster(cluster).always("true", |_, _| true).run();
     checked.assert_holds();
     assert!(
         checked
@@ -308,7 +308,7 @@ fn timer_waits_for_its_messages_and_their_responses() {
 fn in_order(network: fn(Nodes) -> Nodes) -> Check<Nodes> {
     let call = Call::Queue(vec![Message::Data(1), Message::Data(2)]);
     let cluster = simplified(2, Order::Unordered, call, Faults::default());
-    Check::new(network(cluster)).always("in_order", |_, state| log(state, 1).is_sorted())
+    Check::cluster(network(cluster)).always("in_order", |_, state| log(state, 1).is_sorted())
 }
 
 #[test]
@@ -350,7 +350,7 @@ fn cycle_in_which_the_bound_starves_a_timer_is_inconclusive() {
     let check = |count| {
         let call = Call::Queue(vec![Message::Echo, Message::Data(1)]);
         let cluster = simplified(2, Order::Unordered, call, Faults::default());
-        Check::new(cluster.with_timer_messages(count))
+        Check::cluster(cluster.with_timer_messages(count))
             .eventually("arrives", |_, state| log(state, 1) == [1])
             .strongly_fair(|_| true)
             .run()
@@ -369,7 +369,7 @@ fn symmetry_reduction_renames_cut_links() {
     let check = || {
         let call = Call::Broadcast(vec![1]);
         let cluster = simplified(3, Order::Fifo, call, faults(|it| it.partitions = 1));
-        Check::new(cluster.with_real_network()).always("true", |_, _| true)
+        Check::cluster(cluster.with_real_network()).always("true", |_, _| true)
     };
     let mut named = model("reduced", check());
     named
@@ -412,7 +412,7 @@ fn history_observes_a_data_loss_within_a_step() {
             ..Register::CORRECT
         };
         let cluster = toy(protocol, bounds(&[1], faults)).with_timer_messages(1);
-        let check = Check::new(cluster).always("survives", acknowledged_survives);
+        let check = Check::cluster(cluster).always("survives", acknowledged_survives);
         assert_eq!(
             check.only("survives").run().verdict("survives"),
             verdict,
@@ -426,7 +426,7 @@ fn pass_on_the_simplified_network_lists_its_restrictions() {
     let faults = faults(|it| (it.crashes, it.partitions) = (1, 1));
     let mut cluster = simplified(2, Order::Fifo, Call::Queue(vec![Message::Ping]), faults);
     cluster.bounds.timers = Timers::AfterDelivery;
-    let checked = Check::new(cluster)
+    let checked = Check::cluster(cluster)
         .restriction("one call")
         .always("true", |_, _| true)
         .run();
@@ -446,7 +446,7 @@ fn check_names_each_fault_that_never_fires() {
     let call = Call::Broadcast(vec![1]);
     let faults = faults(|it| (it.data_losses, it.losses) = (1, 1));
     let cluster = simplified(2, Order::Fifo, call, faults).with_restarts(1);
-    let checked = Check::new(cluster).always("true", |_, _| true).run();
+    let checked = Check::cluster(cluster).always("true", |_, _| true).run();
     assert!(!checked.holds());
     let names = checked.omissions().iter().map(|it| it.name.as_str());
     let idle = names.filter_map(|it| it.strip_prefix("no_fault:"));

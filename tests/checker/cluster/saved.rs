@@ -10,8 +10,8 @@ use super::{Acknowledge, Register, Toy, bounds};
 
 const PROPERTY: &str = "avoids_step";
 
-/// Returns a check of three nodes with every fault, which fails at the first step with this text.
-fn avoiding(text: &'static str) -> Check<Toy> {
+/// Returns three nodes with every fault, which can take the step with this text.
+fn cluster(text: &str) -> Toy {
     // Only with this setting does a node have unsynced writes between its steps.
     let acknowledge = match text.contains("unsynced") {
         true => Acknowledge::AtOnce,
@@ -33,12 +33,16 @@ fn avoiding(text: &'static str) -> Check<Toy> {
     let mut bounds = bounds(&[2], faults);
     bounds.replicas = 3;
     bounds.order = Order::Fifo;
-    let cluster = Cluster::new(protocol, bounds, |_| Vec::new())
+    Cluster::new(protocol, bounds, |_| Vec::new())
         .with_timer_messages(2)
         .with_backups(1)
         .with_deaths(1)
-        .with_one_way_links(1);
-    Check::new(cluster)
+        .with_one_way_links(1)
+}
+
+/// Returns a check that fails at the first step with this text.
+fn avoiding(text: &'static str) -> Check<Toy> {
+    Check::cluster(cluster(text))
         .always_step(PROPERTY, move |cluster, _, action, _| {
             cluster.format_action(action) != text
         })
@@ -75,5 +79,18 @@ fn saved_faults_replay_and_are_saved_as_before() {
 
         let checked = avoiding(text).run();
         assert_eq!(checked.counterexample(PROPERTY), Some(&saved), "{name}");
+    }
+}
+
+#[test]
+fn crash_with_impossible_unsent_outputs_is_disabled() {
+    let text = "set 2 at a, cut short: crash_value, unsent outputs 1 3";
+    let file = include_str!("saved/crash_during.json");
+    for unsent in ["1 9", "1 1", "1 x"] {
+        let edited = file.replace("outputs 1 3", &format!("outputs {unsent}"));
+        let saved = Saved::read(edited.as_bytes()).unwrap().counterexample;
+        let action = serde_json::from_value(saved.steps[0].action.clone()).unwrap();
+        let cluster = cluster(text);
+        assert_eq!(cluster.next_state(&cluster.init_states()[0], action), None);
     }
 }

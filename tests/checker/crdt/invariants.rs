@@ -149,7 +149,10 @@ fn an_invariant_is_checked_at_the_start_after_a_reload_and_after_healing() {
     let model = check
         .local_invariant("bounded", |level| *level > -9)
         .model();
-    assert_eq!(concord::Check::new(model).run().steps("bounded"), Some(5));
+    assert_eq!(
+        concord::Check::declared(model).run().steps("bounded"),
+        Some(5)
+    );
 }
 
 #[test]

@@ -163,7 +163,7 @@ fn check(seed: u64, rarity: u64, bounds: Bounds) -> Convergence<Trapped> {
 fn rarity(seed: u64, bounds: Bounds) -> u64 {
     let harmless = model(seed, u64::MAX, bounds);
     // A limit keeps the search breadth first, so the count does not depend on how far it looks ahead.
-    _ = Check::new(harmless.clone())
+    _ = Check::declared(harmless.clone())
         .breadth_first()
         .max_states(usize::MAX)
         .run();
@@ -209,7 +209,7 @@ fn reductions_and_walks_preserve_verdicts_on_random_types() {
         let rarity = rarity(seed, bounds);
         let reduced = model(seed, rarity, bounds);
         let unreduced = reduced.clone().unreduced();
-        let [reduced, unreduced] = [reduced, unreduced].map(|model| Check::new(model).run());
+        let [reduced, unreduced] = [reduced, unreduced].map(|model| Check::declared(model).run());
         assert_eq!(reduced.error(), None, "{context}");
         for property in [CONVERGES, "replicas_compared"] {
             let verdicts = [&reduced, &unreduced].map(|it| it.verdict(property));
@@ -271,7 +271,7 @@ fn invariants_see_every_reachable_value_of_random_types() {
             } else {
                 check().invariant("seen", record)
             };
-            let checked = Check::new(check.model()).run();
+            let checked = Check::declared(check.model()).run();
             assert_eq!(checked.verdict("seen"), Verdict::Holds, "{context}");
             seen.lock().unwrap().clone()
         };
@@ -290,7 +290,7 @@ fn invariants_see_every_reachable_value_of_random_types() {
             let forbidden = values[random.random_range(0..values.len())];
             check.local_invariant(name, move |value| value.1 != forbidden)
         });
-        let checked = Check::new(forbidding.model()).run();
+        let checked = Check::declared(forbidding.model()).run();
         for name in NAMES {
             assert_eq!(
                 checked.verdict(name),

@@ -462,7 +462,7 @@ fn liveness_omitted_from_stateright_properties_is_unknown() {
         }
     }
     let checked = Check::new(Omitting).run();
-    assert_eq!(checked.verdict("live"), Verdict::Unknown);
+    assert_eq!(checked.verdict("liveness properties"), Verdict::Unknown);
     assert!(!checked.holds() && checked.to_string().contains("Check::declared"));
     let safe = Check::new(Omitting).always("true", |_, _| true);
     safe.safety_only().allow("no_change").run().assert_holds();

@@ -13,7 +13,7 @@ use concord_checker::registry::{Budget, Named, Reduction, Subject as _, model};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::rerun::Reproduction;
 use concord_search::disk::Disk;
-use concord_search::model::{Claim, Fairness, Searchable, Verdict};
+use concord_search::model::{Claim, Fairness, Verdict};
 use serde::Serialize;
 use stateright::Model;
 
@@ -85,9 +85,8 @@ fn gossip(nodes: usize, calls: &[u8], losses: u8) -> Gossip {
     cluster
 }
 
-/// Registers a model without knowing that it is a cluster.
-fn register(anything: impl Searchable) -> Named {
-    model("fixture/model", anything)
+fn register(cluster: Gossip) -> Named {
+    model("fixture/model", Check::cluster(cluster))
 }
 
 fn outcome(named: &Named) -> Outcome {
@@ -106,7 +105,7 @@ fn registered_cluster_gives_the_same_report_as_a_direct_check() {
 
 #[test]
 fn reactions_are_memoized_with_closures_and_stuttering() {
-    let checked = Check::new(gossip(5, &[1, 2, 3, 4], 0))
+    let checked = Check::cluster(gossip(5, &[1, 2, 3, 4], 0))
         .eventually_always("stays", agree)
         .weakly_fair(|_| true)
         .may_stop()
@@ -118,7 +117,7 @@ fn reactions_are_memoized_with_closures_and_stuttering() {
 #[test]
 fn declared_and_selected_fairness_constraints_combine() {
     let check = || {
-        Check::new(gossip(2, &[1], 0))
+        Check::cluster(gossip(2, &[1], 0))
             .eventually("called", Gossip::clients_done)
             .eventually_always("stays", agree)
             .may_stop()
@@ -143,7 +142,8 @@ fn fairness_closure_can_select_part_of_a_declared_instance() {
         };
         vec![Claim::leads_to("converges", |_, _| true, agree, fairness)]
     };
-    let check = Check::new(cluster).weakly_fair(|a| matches!(a, ActionOf::Call { call: 2, .. }));
+    let check =
+        Check::cluster(cluster).weakly_fair(|a| matches!(a, ActionOf::Call { call: 2, .. }));
     assert_eq!(check.run().verdict("converges"), Verdict::Holds);
 }
 
@@ -175,7 +175,7 @@ fn memoized_predicates_may_read_the_state_in_any_way() {
     ];
     for (at, predicate) in predicates.into_iter().enumerate() {
         let check = || {
-            Check::new(gossip(3, &[1, 2], 1))
+            Check::cluster(gossip(3, &[1, 2], 1))
                 .always("never", move |cluster, state| !predicate(cluster, state))
                 .always_eventually("recurs", predicate)
                 .may_stop()
@@ -201,6 +201,20 @@ fn panics_and_nondeterminism_of_a_replica_are_counterexamples() {
 }
 
 #[test]
+fn plain_check_refuses_a_cluster() {
+    let mut without_liveness = gossip(2, &[1], 1);
+    without_liveness.claims = |_| vec![Claim::always("true", |_, _| true)];
+    for cluster in [gossip(2, &[1], 1), without_liveness] {
+        let checked = Check::new(cluster).run();
+        assert!(!checked.holds(), "{checked}");
+        assert!(checked.error().unwrap().contains("use `Check::cluster`"));
+    }
+    let walked =
+        Check::new(gossip(2, &[1], 1)).simulate(concord_checker::engine::Walks::new(0, 1, 4));
+    assert!(walked.error().unwrap().contains("use `Check::cluster`"));
+}
+
+#[test]
 fn call_is_drawn_on_the_lane_of_its_node() {
     let named = register(gossip(2, &[MUTE], 0));
     let explanation = named.explain(&outcome(&named).counterexamples[0]).unwrap();
@@ -210,7 +224,7 @@ fn call_is_drawn_on_the_lane_of_its_node() {
 
 #[test]
 fn unfired_action_kind_fails_only_a_declared_model() {
-    let new = || Check::new(gossip(2, &[MUTE], 0)).safety_only();
+    let new = || Check::cluster(gossip(2, &[MUTE], 0)).safety_only();
     let declared = Check::declared(gossip(2, &[MUTE], 0)).safety_only();
     assert!(new().run().to_string().contains("`deliver` is never taken"));
     let failures = |check: Check<Gossip>| outcome(&model("mute", check)).run.failures();
@@ -245,7 +259,7 @@ fn bounds_and_symmetry_of_a_clone_leave_the_original_unchanged() {
 
 #[test]
 fn stuttering_counterexamples_replay_in_both_formats() {
-    let check = || Check::new(gossip(2, &[1], 0)).eventually_always("stays", agree);
+    let check = || Check::cluster(gossip(2, &[1], 0)).eventually_always("stays", agree);
     let current = outcome(&model("gossip", check().may_stop()));
     // Format 2 names actions by position, and digests `Debug` text.
     let saved = Saved::read(include_bytes!("format2_cluster.json")).unwrap();
@@ -258,7 +272,10 @@ fn stuttering_counterexamples_replay_in_both_formats() {
 #[test]
 fn logs_use_debug_names_unless_the_model_is_declared() {
     let kinds = |check: Check<Gossip>| check.specification().covered_by(&[]).unwrap().kinds.missed;
-    assert_eq!(kinds(Check::new(gossip(2, &[1], 0))), ["Call", "Deliver"]);
+    assert_eq!(
+        kinds(Check::cluster(gossip(2, &[1], 0))),
+        ["Call", "Deliver"]
+    );
     assert_eq!(
         kinds(Check::declared(gossip(2, &[1], 0))),
         ["call", "deliver"]
@@ -295,7 +312,7 @@ fn undeclared_kinds_and_messages_without_json_are_tolerated() {
             ..ClusterBounds::default()
         })
     };
-    let silent = Check::new(cluster()).always("silent", |c, s| c.images(s).all(|echo| !echo.0));
+    let silent = Check::cluster(cluster()).always("silent", |c, s| c.images(s).all(|echo| !echo.0));
     let named = model("echo", silent);
     let found = &outcome(&named).counterexamples[0];
     assert_eq!((&*found.property, found.steps.len()), ("silent", 3));
@@ -314,7 +331,7 @@ fn undeclared_kinds_and_messages_without_json_are_tolerated() {
             fairness,
         )]
     };
-    Check::new(fair).may_stop().run().assert_holds();
+    Check::cluster(fair).may_stop().run().assert_holds();
 }
 
 #[test]
@@ -324,7 +341,7 @@ fn rerun_with_an_added_client_reports_differing_states() {
         cluster.bounds.clients = ClientProgram::of(clients);
         let is_low =
             |cluster: &Gossip, state: &Snapshot| cluster.images(state).next() != Some(&Highest(9));
-        model("gossip", Check::new(cluster).always("low", is_low))
+        model("gossip", Check::cluster(cluster).always("low", is_low))
     };
     let before = outcome(&named(&[(1, &[9])]));
     for added in [(0, &[1][..]), (1, &[1, 2])] {
@@ -338,7 +355,7 @@ fn rerun_with_an_added_client_reports_differing_states() {
 
 #[test]
 fn cluster_may_terminate_once_its_clients_are_done() {
-    let check = || Check::new(gossip(2, &[1], 1)).no_deadlock();
+    let check = || Check::cluster(gossip(2, &[1], 1)).no_deadlock();
     assert_eq!(check().run().verdict("no_deadlock"), Verdict::Holds);
     assert_eq!(
         check().terminates_when(agree).run().steps("no_deadlock"),

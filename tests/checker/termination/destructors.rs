@@ -313,7 +313,7 @@ impl Replica for Sender {
 }
 
 fn senders(buffers: usize) -> Check<Cluster<Replicas<Sender>>> {
-    Check::new(replicas(ClusterBounds {
+    Check::cluster(replicas(ClusterBounds {
         replicas: 2,
         clients: ClientProgram::of(&[(0, &[buffers])]),
         ..ClusterBounds::default()

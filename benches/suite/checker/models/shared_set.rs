@@ -63,7 +63,7 @@ pub(crate) fn check(calls: [usize; 3]) -> Check<Cluster<Replicas<SharedSet>>> {
         },
         ..ClusterBounds::default()
     });
-    Check::new(cluster)
+    Check::cluster(cluster)
         .always("removed_were_added", |cluster, state| {
             let mut sets = cluster.images(state);
             sets.all(|set| set.removed.is_subset(&set.added))

@@ -24,6 +24,7 @@ use super::Cluster;
 use super::actions::{Action, ActionOf};
 use super::bounds::Links;
 use super::change::{Change, CountsChange, NetworkChange};
+use super::extension::ProtocolExtension as _;
 use super::interruption::Interruption;
 use super::network::{Packet, Timer};
 use super::protocol::{Cause, Protocol};
@@ -556,7 +557,10 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
             Computation::Ghost(number) => self.ghost(*number),
             Computation::Loss(packet, copy) => {
                 let (mut ghost, reads) = reads_of(|| state.ghost().clone());
-                (cluster.protocol).observe_removal(&mut ghost, packet, *copy, false);
+                cluster
+                    .protocol
+                    .extension()
+                    .observe_removal(&mut ghost, packet, *copy, false);
                 (self.number_ghost(ghost), reads)
             }
             Computation::Survey => {

@@ -34,6 +34,7 @@ fn seeds(count: u64) -> std::ops::Range<u64> {
 struct Case<'a, M: Searchable> {
     seed: u64,
     model: &'a (dyn Fn() -> M + Sync),
+    new_check: fn(M) -> Check<M>,
     /// The projection of a state on which the random properties depend. `key` is the projection of an action.
     view: fn(&M, &M::State) -> u64,
     key: fn(&M::Action) -> u64,
@@ -59,7 +60,7 @@ impl<M: Searchable<Action: Send>> Case<'_, M> {
             [0, 1].map(|it| self.group(it)),
             [12, 4, 5].map(|it| self.rare(it)),
         );
-        let check = Check::new((self.model)())
+        let check = (self.new_check)((self.model)())
             .always("invariant", move |model, state| !bad(model, state))
             .leads_to("live", self.rare(2), self.rare(3))
             .weakly_fair(move |action| weak(action).is_some())
@@ -212,6 +213,7 @@ fn random_models_agree_with_the_reference() {
         let case = Case {
             seed,
             model: &|| model.clone(),
+            new_check: Check::new,
             view: |_, point| (3 * point.0 + point.2) as u64,
             key: |action| action.id as u64,
             is_irregular: flaw < 3,
@@ -285,6 +287,7 @@ fn random_clusters_agree_with_the_reference() {
         let case = Case {
             seed,
             model: &model,
+            new_check: Check::cluster,
             view: |cluster, state| {
                 cluster
                     .images(state)
