@@ -371,20 +371,19 @@ impl<N: Node> Context<N> {
 }
 
 /// The methods for a node that forwards its steps to another process.
-#[doc(hidden)]
 impl<N: Node> Context<N> {
     /// Returns the input of the current step, with its random choices.
-    pub fn input(&self) -> &Input {
+    pub(crate) fn input(&self) -> &Input {
         &self.input
     }
 
     /// Returns whether the step only rebuilds the node, so that its outputs are discarded.
-    pub fn is_replay(&self) -> bool {
+    pub(crate) fn is_replay(&self) -> bool {
         self.is_replay
     }
 
     /// Replaces all effects of the step. `value` returns the timer with a name.
-    pub fn set_answer(&mut self, answer: Answer, value: fn(Option<String>) -> N::Timer) {
+    pub(crate) fn set_answer(&mut self, answer: Answer, value: fn(Option<String>) -> N::Timer) {
         let mut values = self.timers.lock().unwrap_or_else(PoisonError::into_inner);
         for Timer { name, .. } in &answer.status.timers {
             values.insert(name.clone(), DropGuard::new(value(name.clone())));
@@ -393,7 +392,7 @@ impl<N: Node> Context<N> {
     }
 
     /// Ends the step, and the check without a verdict.
-    pub fn abort(&mut self, error: Error) -> ! {
+    pub(crate) fn abort(&mut self, error: Error) -> ! {
         self.error = Some(error);
         end_step()
     }

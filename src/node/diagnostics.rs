@@ -26,7 +26,7 @@ const EARLY_AUDIT_STEPS: usize = 64;
 
 /// The kind of node that a message addresses.
 #[derive(Clone, Copy, Default, PartialEq)]
-pub enum Language {
+pub(crate) enum Language {
     Rust,
     /// A program that speaks the protocol of `--node`.
     #[default]
@@ -36,7 +36,7 @@ pub enum Language {
 type NewTable = dyn Fn() -> Result<Arc<Table>, Error> + Send + Sync;
 
 /// The diagnostics of the checks that share a table.
-pub struct Diagnostics {
+pub(crate) struct Diagnostics {
     pub(crate) table: Arc<Table>,
     pub(crate) scenario: Scenario,
     pub(crate) language: Language,
@@ -59,7 +59,7 @@ struct Audits {
 
 impl Diagnostics {
     /// Creates the diagnostics of a table. `new_table` starts a second process, if the node is a program.
-    pub fn new(
+    pub(crate) fn new(
         table: &Arc<Table>,
         scenario: &Scenario,
         language: Language,
@@ -96,7 +96,7 @@ impl Diagnostics {
     /// # Errors
     ///
     /// If an answer differs, or the node has misbehaved before. The table keeps the error.
-    pub fn run_audit(&self, limits: &Limits) -> Result<Audit, Error> {
+    pub(crate) fn run_audit(&self, limits: &Limits) -> Result<Audit, Error> {
         self.audit_at_least(&|_| false, limits)
     }
 

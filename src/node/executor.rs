@@ -22,7 +22,7 @@ pub(crate) const UNREPEATABLE: &str = "no verdict: the node is not deterministic
 
 /// The arguments of a property's predicate.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Evaluation {
+pub(crate) struct Evaluation {
     pub name: &'static str,
     /// The view of each node, or `None` if it is down.
     pub views: Vec<Option<Json>>,
@@ -33,7 +33,7 @@ pub struct Evaluation {
 impl Evaluation {
     /// Returns a line that names the predicate and its arguments, for an error message.
     #[must_use]
-    pub fn context(&self) -> String {
+    pub(crate) fn context(&self) -> String {
         let views = Json::new(serde_json::json!(self.views));
         let name = excerpt(self.name);
         format!("  in the invariant `{name}`, for the views {views}")
@@ -41,7 +41,7 @@ impl Evaluation {
 }
 
 /// The place in which nodes and predicates run: this process, or a child.
-pub trait Runtime: Send + Sync {
+pub(crate) trait Runtime: Send + Sync {
     /// Returns the value of [`Context::config`].
     fn config(&self) -> &dyn Any;
 
@@ -88,7 +88,7 @@ pub(crate) trait Executor: Send {
 }
 
 /// Passes inputs to nodes of one type.
-pub struct Driver<N: Node> {
+pub(crate) struct Driver<N: Node> {
     /// The store of the nodes' states. Without one, each node is rebuilt from its inputs.
     snapshots: Option<Box<dyn Snapshots<N>>>,
     timers: TimerValues<N>,
@@ -98,7 +98,7 @@ pub struct Driver<N: Node> {
 impl<N: Node> Driver<N> {
     /// Creates a driver that continues from `snapshots`, if there are any.
     #[must_use]
-    pub fn new(snapshots: Option<Box<dyn Snapshots<N>>>) -> Self {
+    pub(crate) fn new(snapshots: Option<Box<dyn Snapshots<N>>>) -> Self {
         Driver {
             snapshots,
             timers: Arc::default(),

@@ -48,6 +48,19 @@
 //! assert_eq!(lossy.verdict("converges"), Verdict::Violated);
 //! ```
 
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "the public modules are for contributors"
+)]
+#![cfg_attr(
+    not(feature = "foreign"),
+    allow(
+        dead_code,
+        unused_imports,
+        reason = "parts of the engine serve only child processes"
+    )
+)]
+
 mod activity;
 mod audit;
 mod clocks;
@@ -59,13 +72,13 @@ mod diagnostics;
 mod executor;
 #[cfg(feature = "foreign")]
 pub mod foreign;
-mod growth;
+pub mod growth;
 mod json;
 mod node;
 mod nodes;
 mod operations;
 mod ordered;
-mod pairs;
+pub mod pairs;
 mod paths;
 mod properties;
 mod saved_counterexamples;
@@ -95,31 +108,4 @@ pub enum Error {
     /// The user interrupted the wait for an answer.
     #[error("interrupted")]
     Interrupted,
-}
-
-/// The parts of the engine that tests and [`foreign`] need. They are not part of the public API.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::activity::missing_update;
-    pub use crate::audit::Audit;
-    pub use crate::connections::Command;
-    pub use crate::diagnostics::{Diagnostics, Language};
-    pub use crate::executor::{Driver, Evaluation, Runtime};
-    pub use crate::growth::probe::set_probe_timeout;
-    pub use crate::json::{Json, excerpt};
-    pub use crate::ordered::Ordered;
-    pub use crate::pairs::defects::{Defect, with as with_defect};
-    pub use crate::pairs::{NOT_INDUCTIVE, with_prover};
-    pub use crate::properties::{Features, Predicate, check};
-    pub use crate::saved_counterexamples::simplified_check;
-    pub use crate::scenario::{CrdtOptions, Delivery, SPECIFICATIONS};
-    pub use crate::simulation::{
-        IdOrder, Instance, LiveRuntime, Machine, Moment, NodeSimulator, Wanted,
-    };
-    pub use crate::snapshots::Snapshots;
-    pub use crate::step::{
-        Answer, Event, Failure, Input, MAX_CHOICES, MAX_OPTIONS, MAX_OUTPUTS, NEEDS_TIME, Status,
-        Timer, duration_from_millis,
-    };
-    pub use crate::table::{NodeState, Reaction, Step, Table, inputs};
 }

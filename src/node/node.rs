@@ -105,8 +105,7 @@ pub trait Node: Sized + 'static {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Key(
     /// The value, or `None` for [`Key::inputs`].
-    #[doc(hidden)]
-    pub Option<Json>,
+    pub(crate) Option<Json>,
 );
 
 impl Key {

@@ -17,7 +17,7 @@ const PRECONDITION_FAILED: u64 = 22;
 /// The invocations and completions of client calls, in real-time order. Adjacent records of the same kind are sorted,
 /// because their order implies no precedence and would only multiply states.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
-pub struct Operations(Vec<Record>);
+pub(crate) struct Operations(Vec<Record>);
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 struct Record {
@@ -42,7 +42,7 @@ struct Session {
 
 /// A call with its reply, as invariants see it.
 #[derive(Serialize)]
-pub struct Summary<'a> {
+pub(crate) struct Summary<'a> {
     id: u32,
     pub(crate) node: u8,
     pub(crate) body: &'a Json,
@@ -64,7 +64,7 @@ pub(crate) struct Update {
 impl Operations {
     /// Returns the calls in the order of invocation. They must have been recorded with their sessions.
     #[must_use]
-    pub fn summary(&self) -> Vec<Summary<'_>> {
+    pub(crate) fn summary(&self) -> Vec<Summary<'_>> {
         let mut calls = Vec::<Summary<'_>>::new();
         let runs = self.0.chunk_by(|one, other| one.is_reply == other.is_reply);
         for (position, run) in runs.enumerate() {

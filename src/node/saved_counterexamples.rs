@@ -13,7 +13,7 @@ use crate::{Model, Scenario};
 
 /// Returns the check of a scenario on the simplified network.
 #[must_use]
-pub fn simplified_check(
+pub(crate) fn simplified_check(
     table: &Arc<Table>,
     scenario: &Scenario,
     features: &Features,

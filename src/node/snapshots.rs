@@ -12,7 +12,7 @@ use crate::json::{Json, stable_hash};
 use crate::step::{Snapshot, Status};
 
 /// A way to save and restore nodes.
-pub trait Snapshots<N>: Send {
+pub(crate) trait Snapshots<N>: Send {
     /// Records a node in its status. The node is restored from it if that sets [`Status::state`].
     fn save(&mut self, node: N, status: &mut Status);
 

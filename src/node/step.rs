@@ -11,16 +11,16 @@ use crate::connections::{Command, Connection, ConnectionEvent};
 use crate::json::{Json, excerpt};
 
 /// The maximum number of messages and replies in one step. It must stay below the cluster model's limit of 255 effects.
-pub const MAX_OUTPUTS: usize = 200;
+pub(crate) const MAX_OUTPUTS: usize = 200;
 /// The maximum number of options of a random choice.
-pub const MAX_OPTIONS: u8 = 100;
+pub(crate) const MAX_OPTIONS: u8 = 100;
 /// The maximum number of random choices in one step. A handler that retries a choice would never finish.
-pub const MAX_CHOICES: usize = 32;
+pub(crate) const MAX_CHOICES: usize = 32;
 /// The maximum duration of a timer or a delay. Sums of a few such durations fit into an `i64` of nanoseconds.
 pub(crate) const MAX_DURATION: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
 
 /// The error for a node that reads the time where there is none.
-pub const NEEDS_TIME: &str = "the node reads the time, which searches and the CRDT check do not have; use `simulate` on the cluster";
+pub(crate) const NEEDS_TIME: &str = "the node reads the time, which searches and the CRDT check do not have; use `simulate` on the cluster";
 
 /// The error for a program whose count of fresh ids falls, so that it would draw an id again.
 pub(crate) const FORGOTTEN_IDS: &str =
@@ -28,7 +28,7 @@ pub(crate) const FORGOTTEN_IDS: &str =
 
 /// Converts a number of milliseconds, unless it is negative or more than ten years.
 #[must_use]
-pub fn duration_from_millis(millis: f64) -> Option<Duration> {
+pub(crate) fn duration_from_millis(millis: f64) -> Option<Duration> {
     let nanos = (millis * 1e6).round();
     let is_valid = millis >= 0.0 && nanos <= MAX_DURATION.as_nanos() as f64;
     is_valid.then(|| Duration::from_nanos(nanos as u64))
@@ -122,7 +122,7 @@ impl Display for Input {
 /// The reason why a handler did not finish.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Failure {
+pub(crate) enum Failure {
     Error(String),
     Assertion(String),
 }
@@ -150,7 +150,7 @@ pub struct Status {
 
 /// The answer to a step. With `choose` or `failure`, the other fields are empty.
 #[derive(Clone, Default, PartialEq)]
-pub struct Answer {
+pub(crate) struct Answer {
     pub choose: Option<u8>,
     pub failure: Option<Failure>,
     pub status: Status,
@@ -189,7 +189,7 @@ pub struct Answer {
 impl Answer {
     /// Returns the number of outputs, whose maximum is [`MAX_OUTPUTS`].
     #[must_use]
-    pub fn output_count(&self) -> usize {
+    pub(crate) fn output_count(&self) -> usize {
         self.sends.len() + self.commands.len() + self.replies.as_ref().map_or(0, Vec::len)
     }
 

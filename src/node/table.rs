@@ -52,14 +52,14 @@ pub struct Step {
 }
 
 /// The result of a step.
-pub struct Reaction {
+pub(crate) struct Reaction {
     pub answer: Answer,
     /// The node's state after the step, or `None` if the handler failed or needs a random choice.
     pub after: Option<NodeState>,
 }
 
 /// The steps of one type of node so far.
-pub struct Table(Mutex<Memo>);
+pub(crate) struct Table(Mutex<Memo>);
 
 pub(crate) struct Memo {
     executor: Box<dyn Executor>,
@@ -84,7 +84,7 @@ pub(crate) struct Memo {
 
 impl Table {
     /// Creates an empty table.
-    pub fn new<N: Node>(driver: Driver<N>, runtime: Arc<dyn Runtime>) -> Arc<Self> {
+    pub(crate) fn new<N: Node>(driver: Driver<N>, runtime: Arc<dyn Runtime>) -> Arc<Self> {
         Arc::new(Table(Mutex::new(Memo {
             executor: Box::new(driver),
             runtime,
@@ -105,7 +105,7 @@ impl Table {
     }
 
     /// Returns the node's memoized reaction to a step, running the node if it is new. Aborts the check on an error.
-    pub fn react(&self, step: &Step) -> Arc<Reaction> {
+    pub(crate) fn react(&self, step: &Step) -> Arc<Reaction> {
         TRACE.with_borrow_mut(|trace| trace.iter_mut().for_each(|steps| steps.push(step.clone())));
         self.try_react(step)
             .unwrap_or_else(|error| abort_check(error))
@@ -148,7 +148,7 @@ impl Table {
     }
 
     /// Returns the explanation if a predicate does not hold, or aborts the check.
-    pub fn violation(&self, evaluation: Evaluation) -> Option<String> {
+    pub(crate) fn violation(&self, evaluation: Evaluation) -> Option<String> {
         let mut memo = self.memo();
         if let Some(known) = memo.evaluations.get(&evaluation) {
             return known.clone();
@@ -167,7 +167,7 @@ impl Table {
     }
 
     /// Returns the restriction on the order of fresh ids, if any node has drawn one.
-    pub fn id_restriction(&self) -> Option<Restriction> {
+    pub(crate) fn id_restriction(&self) -> Option<Restriction> {
         let has_ids = self.memo().states.values().any(|state| state.fresh_ids > 0);
         has_ids.then_some(Restriction::OneIdOrder)
     }
@@ -183,14 +183,14 @@ impl Table {
     }
 
     /// Aborts the check, because the node or the scenario does not fit the model.
-    pub fn abort(&self, why: impl Display) -> ! {
+    pub(crate) fn abort(&self, why: impl Display) -> ! {
         let error = Error::Invalid(why.to_string());
         let first = self.memo().error.get_or_insert(error).clone();
         abort_check(first)
     }
 
     /// Returns the first error, if there was one. No step runs after it.
-    pub fn error(&self) -> Option<Error> {
+    pub(crate) fn error(&self) -> Option<Error> {
         self.memo().error.clone()
     }
 }
@@ -274,7 +274,7 @@ fn failure(runtime: &Arc<dyn Runtime>, error: Error, context: &str) -> Error {
 
 /// Returns the last inputs of a history as numbered lines under a heading.
 #[must_use]
-pub fn inputs(history: &[&Step]) -> String {
+pub(crate) fn inputs(history: &[&Step]) -> String {
     let Step { node, nodes, .. } = *history[0];
     let mut text = format!("  inputs of {} (node {node} of {nodes}):", letter(node));
     let skipped = history.len().saturating_sub(MAX_LINES);

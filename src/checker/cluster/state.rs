@@ -374,8 +374,7 @@ impl<P: Protocol> Host<P> {
     }
 
     /// Returns the disk that the latest backup saved.
-    #[doc(hidden)]
-    pub fn backup(&self) -> Option<&P::Disk> {
+    pub(super) fn backup(&self) -> Option<&P::Disk> {
         self.backup.as_deref()
     }
 

@@ -8,12 +8,12 @@ use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::Rerun;
 use concord_search::invalid::catch_mistake;
 use concord_search::model::short_type_name;
-use concord_search::simulator::Simulator;
 
 use super::bounds::{Bounds, Delivery};
 use super::executor::Callbacks;
-use super::invariant::{self, InvariantInfo};
-use super::live::{Reach, WalkOptions};
+use super::extension::ConvergenceExtension as _;
+use super::invariant;
+use super::live::WalkOptions;
 use super::model::ConvergenceModel;
 use super::networks::NetworkTable;
 use super::report::Report;
@@ -68,10 +68,10 @@ use crate::engine::check::Check;
 /// ```
 pub struct Convergence<R: Replicated> {
     name: String,
-    callbacks: Callbacks<R>,
-    bounds: Bounds,
-    options: WalkOptions,
-    settings: Settings,
+    pub(super) callbacks: Callbacks<R>,
+    pub(super) bounds: Bounds,
+    pub(super) options: WalkOptions,
+    pub(super) settings: Settings,
 }
 
 impl<R: Replicated + 'static> Convergence<R> {
@@ -85,7 +85,6 @@ impl<R: Replicated + 'static> Convergence<R> {
     }
 
     /// Like [`Convergence::new`], but `new` also gets the number of replicas. Walks vary it, unless it is set.
-    #[doc(hidden)]
     #[must_use]
     pub fn sized(new: impl Fn(usize, usize) -> R + Send + Sync + 'static) -> Self {
         Convergence {
@@ -499,75 +498,6 @@ impl<R: Replicated + 'static> Convergence<R> {
             invariants,
             reactions: Arc::default(),
         }
-    }
-}
-
-/// The methods for replicas in another process.
-#[doc(hidden)]
-impl<R: Replicated + 'static> Convergence<R> {
-    /// Sets a function that waits until a replica has processed its inputs, and panics if one has failed.
-    #[must_use]
-    pub fn flush(mut self, flush: impl Fn(&R) + Send + Sync + 'static) -> Self {
-        self.callbacks.flush = Some(Arc::new(flush));
-        self
-    }
-
-    /// Adds an invariant whose function returns why it does not hold. A local one gets one value at a time.
-    #[must_use]
-    pub fn explained_invariant(
-        mut self,
-        name: &'static str,
-        is_local: bool,
-        violation: impl Fn(&[&R::Value]) -> Option<String> + Send + Sync + 'static,
-    ) -> Self {
-        let info = InvariantInfo { name, is_local };
-        self.callbacks.invariants.push((info, Arc::new(violation)));
-        self
-    }
-
-    /// Sets the number of replicas of the search, which walks may exceed.
-    #[must_use]
-    pub fn default_replicas(mut self, replicas: usize) -> Self {
-        self.bounds.replicas = replicas;
-        self
-    }
-
-    /// Lets the message of an operation arrive only after a sync has carried it, because it may not suffice alone.
-    #[must_use]
-    pub fn default_to_syncs(mut self) -> Self {
-        self.bounds.delivery = Delivery::Never;
-        self
-    }
-
-    /// Sets whether some walks are repeated, to check that the type is deterministic.
-    #[must_use]
-    pub fn audit(mut self, enabled: bool) -> Self {
-        self.options.skips_audit = !enabled;
-        self
-    }
-
-    /// Returns a restriction for each kind of step that the search does not take.
-    #[must_use]
-    pub fn walk_only_steps(&self) -> Vec<Restriction> {
-        self.options.restrictions()
-    }
-
-    /// Returns the source of the walks for the command line. They keep to the bounds if `operations` is set, unless
-    /// `walks` is set too.
-    #[must_use]
-    pub fn simulator(&self) -> Arc<dyn Simulator> {
-        let model = self.model();
-        let settings = &self.settings;
-        let requested_walks = settings.operations.and(settings.walks).unwrap_or(0);
-        let reach = if settings.operations.is_some() && requested_walks == 0 {
-            let operations = settings.walk_operations;
-            operations.map_or(Reach::Bounds, Reach::Operations)
-        } else {
-            settings.reach(&model)
-        };
-        let mut simulator = model.simulator(reach);
-        simulator.requested_walks = requested_walks;
-        Arc::new(simulator)
     }
 }
 

@@ -47,6 +47,7 @@ mod convergence;
 mod coverage;
 mod diagnosis;
 mod executor;
+pub mod extension;
 mod history;
 mod invariant;
 mod live;

@@ -119,7 +119,7 @@ pub(crate) fn record_reply(activity: &mut Activity, call: &Json, reply: &Json, e
 
 impl Table {
     /// Returns the facts of all memoized steps, including those of the other processes of a search.
-    pub fn activity(&self) -> Activity {
+    pub(crate) fn activity(&self) -> Activity {
         let memo = &mut *self.memo();
         let activity = &mut memo.activity;
         // Every save of a checkpoint asks, so each step is read only once.
@@ -218,7 +218,7 @@ pub(crate) fn omissions(
 
 /// Returns an omission if updates were attempted, and none has succeeded.
 #[must_use]
-pub fn missing_update(activity: &Activity) -> Option<Omission> {
+pub(crate) fn missing_update(activity: &Activity) -> Option<Omission> {
     let has_changed = activity.has(&Fact::Changed);
     if activity.has(&Fact::Updated) || activity.has(&Fact::MaybeUpdated) && has_changed {
         return None;

@@ -21,7 +21,7 @@ pub(crate) const UNDECLARED: &str = "the node uses connections without declaring
 /// Like a file descriptor, its value is reused once the end is released: by [`close`](crate::Context::close),
 /// [`reset`](crate::Context::reset), the event [`ConnectionEvent::Reset`] or a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Connection(#[doc(hidden)] pub u32);
+pub struct Connection(pub(crate) u32);
 
 /// An event at one end of a connection; see [`Node::connection`](crate::Node::connection).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ pub enum ConnectionEvent<M> {
 /// A node's command for one of its ends.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
-pub enum Command {
+pub(crate) enum Command {
     Connect {
         connection: Connection,
         to: u8,

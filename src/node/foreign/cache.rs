@@ -7,7 +7,8 @@ use std::cell::RefCell;
 use std::hash::BuildHasher as _;
 use std::rc::Rc;
 
-use crate::internal::{Answer, Event, Instance, Moment, Wanted};
+use crate::simulation::{Instance, Moment, Wanted};
+use crate::step::{Answer, Event};
 
 use foldhash::HashMap;
 use foldhash::quality::FixedState;

@@ -7,9 +7,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use concord_search::readable::visible;
 use foldhash::HashMap;
 
+use crate::executor::{Evaluation, Runtime};
 use crate::foreign::process::Process;
 use crate::foreign::protocol::{self, KnownAnswers, StepRequest};
-use crate::internal::{Answer, Evaluation, Input, Json, Runtime, Snapshots, Status};
+use crate::json::Json;
+use crate::snapshots::Snapshots;
+use crate::step::{Answer, Input, Status};
 use crate::{ConnectionEvent, Context, Error, Key, Node};
 
 /// The maximum number of lines of standard error in an error message.

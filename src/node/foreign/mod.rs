@@ -1,7 +1,7 @@
 //! Model-checks a node that runs as a child process, for `concord check --node`.
 //!
 //! The process is one implementation of `concord_node::Node`, and is also adapted to the CRDT API of `concord-checker`.
-//! This crate serves the `concord` command and has no stable API.
+//! This module serves the `concord` command and has no stable API.
 
 mod cache;
 mod child;
@@ -21,7 +21,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-pub use crate::internal::Audit;
+pub use crate::audit::Audit;
 use concord_checker::registry::{Named, model};
 use concord_search::limits::Limits;
 
@@ -30,10 +30,13 @@ use process::Program;
 use protocol::StepRequest;
 use session::Sessions;
 
-use crate::internal::{
-    Diagnostics, Driver, Features, Language, NodeSimulator, Table, check, simplified_check,
-    with_prover,
-};
+use crate::diagnostics::{Diagnostics, Language};
+use crate::executor::Driver;
+use crate::pairs::with_prover;
+use crate::properties::{Features, check};
+use crate::saved_counterexamples::simplified_check;
+use crate::simulation::NodeSimulator;
+use crate::table::Table;
 use crate::{Error, Scenario};
 #[cfg(target_os = "linux")]
 pub use supervisor::enable_supervisor;

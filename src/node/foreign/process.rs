@@ -15,7 +15,7 @@ use concord_search::readable::visible;
 use crate::foreign::Error;
 use crate::foreign::pipes::{MAX_ANSWER, Pipes};
 use crate::foreign::tree::ProcessTree;
-use crate::internal::excerpt;
+use crate::json::excerpt;
 
 /// The number of bytes of standard error that are kept.
 const STDERR_BYTES: usize = 16 << 10;

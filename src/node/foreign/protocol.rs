@@ -13,9 +13,14 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use crate::ConnectionEvent;
-use crate::internal::{
-    Answer, Command, Evaluation, Event, Failure, Input, Json, MAX_OPTIONS, MAX_OUTPUTS, Machine,
-    Moment, NEEDS_TIME, Ordered, Status, Timer, Wanted, duration_from_millis, excerpt,
+use crate::connections::Command;
+use crate::executor::Evaluation;
+use crate::json::{Json, excerpt};
+use crate::ordered::Ordered;
+use crate::simulation::{Machine, Moment, Wanted};
+use crate::step::{
+    Answer, Event, Failure, Input, MAX_OPTIONS, MAX_OUTPUTS, NEEDS_TIME, Status, Timer,
+    duration_from_millis,
 };
 
 const VERSION: u64 = 1;

@@ -12,15 +12,16 @@ use concord_search::invalid::abort_check;
 use concord_search::simulator::Work;
 use serde_json::Value;
 
+use crate::executor::Evaluation;
 use crate::foreign::Error;
 use crate::foreign::cache::{Cache, Cached};
 use crate::foreign::child::{Connection, stderr_lines};
 use crate::foreign::process::{Process, Program};
 use crate::foreign::protocol::{self, KnownOps, Live, StepRequest};
-use crate::internal::{
-    Answer, Evaluation, Event, Input, Instance, Json, LiveRuntime, MAX_CHOICES, Moment, Step,
-    Wanted, inputs,
-};
+use crate::json::Json;
+use crate::simulation::{Instance, LiveRuntime, Moment, Wanted};
+use crate::step::{Answer, Event, Input, MAX_CHOICES};
+use crate::table::{Step, inputs};
 
 /// The instance that a copy of a node gets, after those of the eight nodes.
 const FORK: u8 = 8;

@@ -7,7 +7,9 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::internal::{Event, Json, NodeState, Step, Table, inputs};
+use crate::json::Json;
+use crate::step::Event;
+use crate::table::{NodeState, Step, Table, inputs};
 
 use foldhash::HashMap;
 use foldhash::fast::RandomState;

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use concord_checker::crdt::spec::{self, Edit, MapOp, SetOp, Specification, UndoableEdit};
 use serde_json::Value;
 
-use crate::internal::{Json, SPECIFICATIONS, Table};
+use crate::json::Json;
+use crate::scenario::SPECIFICATIONS;
+use crate::table::Table;
 
 /// Returns the CRDT specification called `name`, which must be one of [`SPECIFICATIONS`].
 pub(crate) fn named(table: &Arc<Table>, name: &str) -> Specification<Json, Json> {

@@ -3,7 +3,7 @@
 //! A bound is promised only after a second [`Probe`], under that bound, has found no growth.
 
 mod parts;
-pub(crate) mod probe;
+pub mod probe;
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -157,7 +157,7 @@ pub(crate) fn stable_hash(value: &impl Hash) -> u64 {
 
 /// Returns the start of a text, without control characters.
 #[must_use]
-pub fn excerpt(text: &str) -> String {
+pub(crate) fn excerpt(text: &str) -> String {
     visible(&cut(text.chars().take(MAX_SHOWN + 1).collect(), MAX_SHOWN))
 }
 

@@ -3,7 +3,7 @@
 //! `docs/internals/pairs.md` has the argument. A proof runs on its own thread and table, because it may give a node
 //! inputs that no execution has, on which the node may fail or hang.
 
-pub(crate) mod defects;
+pub mod defects;
 mod fairness;
 mod goals;
 mod invariant;
@@ -61,7 +61,7 @@ type Unproved = String;
 
 /// Adds the pair invariant to the check of a node.
 #[must_use]
-pub fn with_prover(
+pub(crate) fn with_prover(
     check: Check<Model>,
     diagnostics: &Arc<Diagnostics>,
     features: &Features,

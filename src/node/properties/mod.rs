@@ -28,7 +28,7 @@ pub(crate) const UNMERGED: &str = "unmerged";
 
 /// A property whose predicate the node's runtime evaluates.
 #[derive(Clone, Copy)]
-pub struct Predicate {
+pub(crate) struct Predicate {
     pub name: &'static str,
     /// The kind of the property. [`Kind::Eventually`] stands for "eventually forever".
     pub(crate) kind: Kind,
@@ -48,7 +48,7 @@ impl Predicate {
 
 /// The features that the nodes use at their start.
 #[derive(Clone, Default)]
-pub struct Features {
+pub(crate) struct Features {
     pub has_ops: bool,
     /// Whether some node's `ops` are not empty.
     pub(crate) has_offers: bool,
@@ -70,7 +70,7 @@ impl Features {
     /// # Errors
     ///
     /// If a node does not answer its start.
-    pub fn of(table: &Table, scenario: &Scenario) -> Result<Self, Error> {
+    pub(crate) fn of(table: &Table, scenario: &Scenario) -> Result<Self, Error> {
         let mut features = Features::default();
         let mut invariants = BTreeSet::new();
         let mut restrictions = BTreeSet::<Restriction>::new();
@@ -109,7 +109,7 @@ impl Features {
 
 /// Returns the check of a scenario on the real network.
 #[must_use]
-pub fn check(table: &Arc<Table>, scenario: &Scenario, features: &Features) -> Check<Model> {
+pub(crate) fn check(table: &Arc<Table>, scenario: &Scenario, features: &Features) -> Check<Model> {
     let is_explicit = scenario.clock_drift.is_some();
     let drift = |model: &Model| model.protocol.scenario.timing().drift_ppm;
     let unmerged = |model: &Model| u64::from(!model.protocol.merges);

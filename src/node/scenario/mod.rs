@@ -26,7 +26,7 @@ use crate::json::Json;
 use crate::json::round_trip::Original;
 
 /// The names of the CRDT specifications.
-pub const SPECIFICATIONS: [&str; 9] = [
+pub(crate) const SPECIFICATIONS: [&str; 9] = [
     "counter",
     "add_wins_set",
     "remove_wins_set",
@@ -99,19 +99,16 @@ pub struct Scenario {
     clock_skew: Option<f64>,
     #[serde(deserialize_with = "crate::json::present")]
     pub(crate) expect: Option<Json>,
-    #[doc(hidden)]
-    pub converges: bool,
+    pub(crate) converges: bool,
     pub(crate) quiesces: bool,
     linearizable: Option<String>,
     causal: Option<String>,
     eventual: Option<String>,
     read_your_writes: bool,
     monotonic_reads: bool,
-    #[doc(hidden)]
-    pub crdt: Option<CrdtOptions>,
+    pub(crate) crdt: Option<CrdtOptions>,
     pub(crate) settle_steps: Option<usize>,
-    #[doc(hidden)]
-    pub audit: bool,
+    pub(crate) audit: bool,
     /// Whether the faults are those of [`Scenario::standard`], which walks repeat at will.
     #[serde(skip)]
     pub(crate) has_default_faults: bool,
@@ -121,9 +118,8 @@ pub struct Scenario {
     original_calls: Vec<Arc<Original>>,
     #[serde(skip)]
     original_expect: Option<Arc<Original>>,
-    /// The keys of the file that its counterexamples record.
+    /// The keys of the scenario's file that its counterexamples record. They have no effect on the check.
     #[serde(skip)]
-    #[doc(hidden)]
     pub keys: Map<String, Value>,
 }
 
@@ -137,7 +133,7 @@ enum Order {
 /// The options of the CRDT check, from the scenario's `crdt` table.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct CrdtOptions {
+pub(crate) struct CrdtOptions {
     pub operations: Option<usize>,
     pub delivery: Option<Delivery>,
     pub merges: Option<usize>,
@@ -154,7 +150,7 @@ pub struct CrdtOptions {
 /// The order in which the CRDT check delivers the messages of calls.
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Delivery {
+pub(crate) enum Delivery {
     Causal,
     PerSender,
     Any,
@@ -281,8 +277,7 @@ impl Scenario {
     /// # Errors
     ///
     /// If it has a key that would have no effect on them.
-    #[doc(hidden)]
-    pub fn validate_without_machine(&self) -> Result<(), String> {
+    pub(crate) fn validate_without_machine(&self) -> Result<(), String> {
         let key = if self.power_loss {
             "power_loss"
         } else if self.clock_skew.is_some() {
@@ -399,17 +394,13 @@ impl Scenario {
     }
 
     /// Returns the number of nodes.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn node_count(&self) -> u8 {
+    pub(crate) fn node_count(&self) -> u8 {
         let listed = self.listed_calls().map(|lists| lists.len());
         self.nodes.or(listed).unwrap_or(2) as u8
     }
 
     /// Returns whether the scenario leaves the number of nodes to the default.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn has_open_nodes(&self) -> bool {
+    pub(crate) fn has_open_nodes(&self) -> bool {
         let has_per_node_keys =
             self.faulty_nodes.is_some() || self.timer_firings.0.values().any(|it| it.len() > 1);
         self.nodes.is_none() && self.listed_calls().is_none() && !has_per_node_keys
@@ -421,16 +412,12 @@ impl Scenario {
     }
 
     /// Returns the calls of each node's client, if the scenario lists them.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn listed_calls(&self) -> Option<Vec<Vec<Json>>> {
+    pub(crate) fn listed_calls(&self) -> Option<Vec<Vec<Json>>> {
         Deserialize::deserialize(self.calls.as_deref()?).ok()
     }
 
     /// Returns the number of calls that are chosen among the node's `ops`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn call_count(&self) -> usize {
+    pub(crate) fn call_count(&self) -> usize {
         let count = self.calls.as_ref().and_then(|calls| calls.as_u64());
         count.map_or(DEFAULT_CALLS, |count| {
             count.try_into().unwrap_or(usize::MAX)
@@ -438,9 +425,7 @@ impl Scenario {
     }
 
     /// Returns whether the nodes are checked on a network, and not only as a CRDT.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn has_cluster(&self) -> bool {
+    pub(crate) fn has_cluster(&self) -> bool {
         self.crdt.is_none() || self.calls.is_some()
     }
 
@@ -558,9 +543,7 @@ impl Scenario {
     }
 
     /// Returns the maximum time for one answer of a child process.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn answer_timeout(&self) -> Duration {
+    pub(crate) fn answer_timeout(&self) -> Duration {
         Duration::try_from_secs_f64(self.timeout).unwrap_or_default()
     }
 }
@@ -575,7 +558,7 @@ fn model_named(name: &str) -> Option<Model> {
 impl CrdtOptions {
     /// Returns the names of the requested specifications.
     #[must_use]
-    pub fn specifications(&self) -> Vec<Json> {
+    pub(crate) fn specifications(&self) -> Vec<Json> {
         let names = self
             .specification
             .iter()

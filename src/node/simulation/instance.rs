@@ -20,7 +20,7 @@ use crate::{Context, Node};
 
 /// The circumstances of a simulated step.
 #[derive(Clone, Copy, Default, Hash)]
-pub struct Moment {
+pub(crate) struct Moment {
     /// The time on the node's own clock.
     pub time: Duration,
     /// The seed of the step's random choices.
@@ -44,14 +44,14 @@ pub struct Moment {
 impl Moment {
     /// Returns the step's random choice with this index, which is below `options`.
     #[must_use]
-    pub fn choice(self, index: usize, options: u8) -> u8 {
+    pub(crate) fn choice(self, index: usize, options: u8) -> u8 {
         (stable_hash(&[u64::from(self.seed), index as u64]) % u64::from(options)) as u8
     }
 }
 
 /// The optional parts of an answer that the simulation needs.
 #[derive(Clone, Copy, Default, Hash)]
-pub struct Wanted {
+pub(crate) struct Wanted {
     pub view: bool,
     pub ops: bool,
     /// The snapshot and the durable value.
@@ -59,7 +59,7 @@ pub struct Wanted {
 }
 
 /// A running node. Its methods abort the check if it cannot be checked.
-pub trait Instance {
+pub(crate) trait Instance {
     /// Handles an event, or only describes the node if there is none. A restart uses the node's last durable value.
     ///
     /// An event always has a moment. A description has one only if the view reads the clock.
@@ -67,7 +67,7 @@ pub trait Instance {
 }
 
 /// The place in which live nodes and their predicates run.
-pub trait LiveRuntime: Send + Sync {
+pub(crate) trait LiveRuntime: Send + Sync {
     /// Returns a node whose first event is a start. It replaces this thread's earlier one with that index.
     fn instance(self: Arc<Self>, node: u8, nodes: u8) -> Box<dyn Instance>;
 

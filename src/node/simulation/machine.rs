@@ -31,7 +31,7 @@ const CRASH_RATES: [u32; 5] = [0, 0, 1, 4, 16];
 
 /// The parameters that a program gets at its start.
 #[derive(Clone, Copy, Hash, Serialize)]
-pub struct Machine {
+pub(crate) struct Machine {
     /// The milliseconds by which the program may delay a timer.
     max_lateness: u64,
     power_loss: bool,

@@ -29,10 +29,10 @@ use concord_search::simulator::{
     Activity, EventKind, Execution, Methods, Profile, Purpose, Scope, Setup, Simulator, Work,
 };
 
-pub use ids::IdOrder;
+pub(crate) use ids::IdOrder;
 pub(crate) use instance::Local;
-pub use instance::{Instance, LiveRuntime, Moment, Wanted};
-pub use machine::Machine;
+pub(crate) use instance::{Instance, LiveRuntime, Moment, Wanted};
+pub(crate) use machine::Machine;
 
 use self::execution::{Cluster, MAX_CALM_TIMEOUTS};
 use crate::Scenario;
@@ -54,7 +54,7 @@ const SETTLE_STEPS: usize = 10_000;
 const REPLAYED_SETTLE_STEPS: usize = 1_000;
 
 /// The source of the live executions of a scenario.
-pub struct NodeSimulator {
+pub(crate) struct NodeSimulator {
     table: Arc<Table>,
     runtime: Arc<dyn LiveRuntime>,
     scenario: Scenario,
@@ -193,7 +193,7 @@ impl Budgets {
 
 impl NodeSimulator {
     /// Creates the simulator of the nodes that a table memoizes for the search.
-    pub fn new(
+    pub(crate) fn new(
         table: &Arc<Table>,
         runtime: Arc<dyn LiveRuntime>,
         scenario: &Scenario,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use concord_checker::Checked;
 use concord_checker::registry::model;
 use concord_logs::history::Model as DataType;
-use concord_node::internal::set_probe_timeout;
+use concord_node::growth::probe::set_probe_timeout;
 use concord_node::{Context, Key, Method, Model, Node, Nodes, Scenario, Walks};
 use concord_search::model::Verdict;
 use serde_json::{Value, json};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use concord_checker::Checked;
 use concord_checker::registry::model;
-use concord_node::internal::set_probe_timeout;
+use concord_node::growth::probe::set_probe_timeout;
 use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
 use serde_json::Value;
 

@@ -9,11 +9,15 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use concord_checker::crdt::Convergence;
+use concord_checker::crdt::extension::ConvergenceExtension as _;
 use serde_json::json;
 
 use super::replica::{Replica, Source, left_out, required, succeeded};
 use crate::foreign::session::{Pending, Remote, Sessions};
-use crate::internal::{CrdtOptions, Event, Json, Wanted};
+use crate::json::Json;
+use crate::scenario::CrdtOptions;
+use crate::simulation::Wanted;
+use crate::step::Event;
 
 /// Adds the callbacks that only walks use.
 pub(super) fn with_walk_steps(

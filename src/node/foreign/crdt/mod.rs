@@ -9,6 +9,7 @@ mod table;
 use std::sync::{Arc, Once};
 
 use concord_checker::Check;
+use concord_checker::crdt::extension::ConvergenceExtension as _;
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
 use concord_checker::registry::{Budget, Subject as _, model};
 use concord_search::invalid::abort_check;
@@ -22,13 +23,16 @@ use concord_search::simulator::{
 use self::live::Live;
 use self::replica::{Offer, Replica, Source};
 use self::table::Memoized;
+use crate::activity::missing_update;
+use crate::executor::Evaluation;
 use crate::foreign::session::Sessions;
 use crate::foreign::side_messages::SideMessages;
 use crate::foreign::{Scenario, specifications};
-use crate::internal::{
-    CrdtOptions, Delivery, Evaluation, Features, IdOrder, Json, LiveRuntime as _, Table,
-    missing_update,
-};
+use crate::json::Json;
+use crate::properties::Features;
+use crate::scenario::{CrdtOptions, Delivery};
+use crate::simulation::{IdOrder, LiveRuntime as _};
+use crate::table::Table;
 
 /// The size of the search that precedes the walks.
 const VALIDATED_OPERATIONS: usize = 2;
@@ -64,7 +68,7 @@ pub(crate) fn check(
     let searched = with_searched_invariants(memoized(Some(Arc::clone(&side_messages))));
     // The user has not asked for overtaken operations, so a response to one is no reason to refuse the node.
     let overtaken = with_searched_invariants(memoized(None));
-    let searched_model = searched.model().overtaken_as(overtaken.model());
+    let searched_model = searched.model_overtaken_as(&overtaken);
     // Explicit settings keep overtaken operations out of the validation.
     let small = memoized(Some(side_messages))
         .operations(VALIDATED_OPERATIONS)

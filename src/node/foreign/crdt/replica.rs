@@ -9,7 +9,8 @@ use concord_checker::cluster::letter;
 use concord_checker::crdt::Replicated;
 use concord_search::invalid::abort_check;
 
-use crate::internal::{Answer, Event, Failure, Json};
+use crate::json::Json;
+use crate::step::{Answer, Event, Failure};
 
 /// The source of one node's steps.
 pub(super) trait Source: 'static {

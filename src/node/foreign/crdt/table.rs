@@ -6,7 +6,9 @@ use concord_search::invalid::abort_check;
 
 use super::replica::{Source, left_out, required, succeeded};
 use crate::foreign::side_messages::{Point, SideMessages};
-use crate::internal::{Event, Json, NodeState, Reaction, Step, Table, inputs};
+use crate::json::Json;
+use crate::step::Event;
+use crate::table::{NodeState, Reaction, Step, Table, inputs};
 
 #[derive(Clone)]
 pub(super) struct Memoized {

@@ -50,7 +50,7 @@ pub(crate) enum Usage {
 
 /// The usage of each kind of value. The default suits a program, whose values already are JSON.
 #[derive(Clone, Copy, Default)]
-pub struct Usages {
+pub(crate) struct Usages {
     pub(crate) offered_calls: Usage,
     pub(crate) replies: Usage,
     pub(crate) views: Usage,

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use concord_node::Method;
-use concord_node::internal::{Defect, NOT_INDUCTIVE, with_defect};
+use concord_node::pairs::NOT_INDUCTIVE;
+use concord_node::pairs::defects::{Defect, with as with_defect};
 use concord_search::proof::Proof;
 use fuzzer::{full, seed, soak};
 
