@@ -11,8 +11,8 @@ use std::sync::{Arc, Once};
 use clap::builder::Styles;
 use clap::{Command, FromArgMatches};
 use concord_checker::registry::{Named, System};
-use concord_search::drops::is_fatal_drop;
 use concord_search::error::SearchError;
+use concord_search::panics::is_fatal_drop;
 
 use crate::check::{junit, resume};
 use crate::console::OutputError;
@@ -112,8 +112,7 @@ pub fn execute<C: FromArgMatches>(
     code
 }
 
-/// Turns the abort after a destructor's panic during unwinding into an error. No guard can prevent it within a user's
-/// handler or state, and only a panic hook still runs.
+/// Turns the abort after a destructor's panic during unwinding into an error. Only a panic hook still runs then.
 fn report_fatal_drops(junit: Option<PathBuf>) {
     const MESSAGE: &str = "a destructor panicked during another panic\n  a check drops values in any state, so `Drop` must not panic";
     static EXIT: Once = Once::new();

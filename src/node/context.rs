@@ -6,7 +6,6 @@ use std::panic::resume_unwind;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use concord_search::drops::{DropGuard, GuardedCache};
 use foldhash::HashMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -23,8 +22,7 @@ use crate::step::{
 use crate::{Error, Node};
 
 /// The value of each timer that any node has set, by its name.
-pub(crate) type TimerValues<N> =
-    Arc<GuardedCache<Mutex<HashMap<Option<String>, DropGuard<<N as Node>::Timer>>>>>;
+pub(crate) type TimerValues<N> = Arc<Mutex<HashMap<Option<String>, <N as Node>::Timer>>>;
 
 /// The means by which a handler of a [`Node`] acts.
 ///
@@ -156,7 +154,7 @@ impl<N: Node> Context<N> {
     pub fn cancel_timer(&mut self, timer: N::Timer) {
         let values = self.timers.lock().unwrap_or_else(PoisonError::into_inner);
         let timers = &mut self.answer.status.timers;
-        timers.retain(|set| values.get(&set.name).map(|value| &**value) != Some(&timer));
+        timers.retain(|set| values.get(&set.name) != Some(&timer));
     }
 
     /// Replaces the value on the node's disk, which survives a crash.
@@ -386,7 +384,7 @@ impl<N: Node> Context<N> {
     pub(crate) fn set_answer(&mut self, answer: Answer, value: fn(Option<String>) -> N::Timer) {
         let mut values = self.timers.lock().unwrap_or_else(PoisonError::into_inner);
         for Timer { name, .. } in &answer.status.timers {
-            values.insert(name.clone(), DropGuard::new(value(name.clone())));
+            values.insert(name.clone(), value(name.clone()));
         }
         self.answer = answer;
     }
@@ -473,7 +471,7 @@ impl<N: Node> Context<N> {
         }
         let mut values = self.timers.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = values.entry(name.clone());
-        let is_unique = **entry.or_insert_with(|| DropGuard::new(timer.clone())) == *timer;
+        let is_unique = *entry.or_insert_with(|| timer.clone()) == *timer;
         drop(values);
         if !is_unique {
             self.invalid(format_args!("two timers have the `Debug` text {text}"));

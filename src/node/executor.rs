@@ -3,7 +3,6 @@
 use std::any::{Any, TypeId};
 use std::sync::Arc;
 
-use concord_search::drops::DropGuard;
 use concord_search::panics::catch_panic;
 use foldhash::HashSet;
 
@@ -113,13 +112,11 @@ impl<N: Node> Driver<N> {
             ops: true,
             state: false,
         };
-        let node = DropGuard::new(node);
-        observe(&*node, wanted, context);
+        observe(&node, wanted, context);
         let status = &mut context.answer.status;
         // The steps of a node with snapshots are not its whole history.
         let inputs = || self.snapshots.is_none().then(|| distinct_inputs(steps));
         status.key = node.key().and_then(|key| key.0.or_else(inputs));
-        let node = node.into_inner();
         if let Some(snapshots) = &mut self.snapshots {
             snapshots.save(node, status);
         }
@@ -186,10 +183,10 @@ pub(crate) fn observe<N: Node>(node: &N, wanted: Wanted, context: &mut Context<N
         context.answer.status.view = Some(view.into_view());
     }
     if wanted.ops {
-        let ops = Vec::from_iter(node.ops().into_iter().map(DropGuard::new));
+        let ops = node.ops();
         let mut ops: Vec<_> = ops
             .iter()
-            .map(|call| context.encode(&**call, "call", context.usages().offered_calls))
+            .map(|call| context.encode(call, "call", context.usages().offered_calls))
             .collect();
         // The offered calls are part of the node's state, and their order must not tell two states apart.
         ops.sort();
@@ -200,12 +197,11 @@ pub(crate) fn observe<N: Node>(node: &N, wanted: Wanted, context: &mut Context<N
 
 /// Passes an event to a node and returns the node. Without a node, starts a new one instead.
 pub(crate) fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Context<N>) -> N {
-    // A panic or a random choice drops the node while it unwinds.
-    let Some(mut node) = node.map(DropGuard::new) else {
+    let Some(mut node) = node else {
         return N::start(context);
     };
     match event {
-        Event::Start | Event::Restart { .. } => return node.into_inner().restart(context),
+        Event::Start | Event::Restart { .. } => return node.restart(context),
         Event::Call { id, body } => node.call(*id, context.decode(body, "call"), context),
         Event::Receive { from, body } => {
             node.receive(usize::from(*from), context.decode(body, "message"), context);
@@ -218,7 +214,7 @@ pub(crate) fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Cont
             node.connection(*connection, event, context);
         }
     }
-    node.into_inner()
+    node
 }
 
 /// Turns the end of a run into its result. `is_replay` says that the run ended in a step that only rebuilds the node.

@@ -3,7 +3,6 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use concord_search::drops::{DropGuard, GuardedCache};
 use concord_search::readable;
 use foldhash::fast::RandomState;
 use indexmap::IndexMap;
@@ -26,21 +25,20 @@ pub(crate) fn show<N: Debug>(node: &N) -> Json {
 }
 
 /// The distinct nodes so far, each with its readable form.
-pub(crate) struct Clones<N>(GuardedCache<IndexMap<DropGuard<N>, Json, RandomState>>);
+pub(crate) struct Clones<N>(IndexMap<N, Json, RandomState>);
 
 impl<N> Default for Clones<N> {
     fn default() -> Self {
-        Clones(GuardedCache::default())
+        Clones(IndexMap::default())
     }
 }
 
 impl<N: Clone + Eq + Hash + Debug + Send> Snapshots<N> for Clones<N> {
     fn save(&mut self, node: N, status: &mut Status) {
-        let node = DropGuard::new(node);
         let hash = stable_hash(&node);
         // Both branches drop a node, so that a panic in its destructor fails every step that leads to this state.
         let index = if let Some(index) = self.0.get_index_of(&node) {
-            drop(node.into_inner());
+            drop(node);
             index
         } else {
             drop(N::clone(&node));

@@ -130,7 +130,7 @@ impl<'a> Prover<'a> {
         self.report.induction.searched = checked.states();
         self.report.assurance = checked.assurance().cloned();
         self.report.transitions = checked.transitions();
-        self.report.depth = checked.depth();
+        self.report.depth = checked.depth().unwrap_or_default();
         self.found = found.map(|found| (found, "the bounded search"));
         let result = compared.and_then(|compared| catch_abort(|| self.prove(compared)));
         self.report.induction.queries = self.solver.queries;

@@ -88,7 +88,7 @@ impl Explored {
 
     /// Returns the depth of the deepest state found.
     pub fn depth(&self) -> usize {
-        self.layers.len().saturating_sub(1).max(self.ahead.depth)
+        self.layers.len().saturating_sub(1)
     }
 
     /// Returns whether exactly the states of the last layer are unexpanded.

@@ -132,15 +132,15 @@ pub trait Frontier {
 /// The progress of the depth-first lookahead beyond the breadth-first search, such as the number of extra states found.
 #[derive(Clone, Copy, Default)]
 pub struct LookaheadResults {
+    /// Whether the frontier is the lookahead.
+    pub is_used: bool,
     pub states: usize,
-    /// The maximum depth of a purely depth-first search.
-    pub(crate) depth: usize,
+    /// The number of states that are found but not expanded.
+    pub(crate) unexpanded: usize,
     /// The bits of the satisfied `sometimes` properties, if there is no graph that leads to their states.
     pub reached: u64,
-    /// Whether the breadth-first search follows a graph that the lookahead records.
-    pub is_recording: bool,
-    /// Whether an optimistic search has discarded its graph, so that its depth is unknown.
-    pub has_discarded_graph: bool,
+    /// Whether the search cannot go on without the graph that it has discarded.
+    pub(crate) needs_second_pass: bool,
 }
 
 /// The transitions out of a chunk of states, as parallel arrays ordered by source state and then by action.

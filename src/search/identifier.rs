@@ -18,7 +18,6 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use foldhash::HashMap;
 
 use super::defects::{Defect, has};
-use super::drops::{DropGuard, GuardedCache};
 use super::fingerprint::{Fingerprint, Hashing};
 use super::invalid::refuse;
 use super::size::heap_bytes;
@@ -77,7 +76,7 @@ pub struct Identifier {
     /// Whether the table is bypassed; see [`Identifier::pause`].
     is_paused: AtomicBool,
     /// Allocated on first use, because most descriptions of a model identify nothing.
-    table: GuardedCache<OnceLock<Box<Table>>>,
+    table: OnceLock<Box<Table>>,
     collision: OnceLock<String>,
 }
 
@@ -93,7 +92,7 @@ struct Table {
 #[repr(align(128))]
 struct Shard(Mutex<HashMap<Fingerprint, Stored>>);
 
-type Stored = DropGuard<Box<dyn StoredValue>>;
+type Stored = Box<dyn StoredValue>;
 
 trait StoredValue: Any + Debug + Send + Sync {
     fn copy(&self) -> Box<dyn StoredValue>;
@@ -251,10 +250,10 @@ impl Identifier {
             // The mask tests the lower bits.
             let mut shard = lock(&table.shards[(fingerprint.low >> 48) as usize % SHARDS].0);
             match shard.entry(fingerprint) {
-                Entry::Occupied(kept) if value.equals(&***kept.get()) => return fingerprint,
+                Entry::Occupied(kept) if value.equals(&**kept.get()) => return fingerprint,
                 Entry::Occupied(kept) => self.collide(kept.get(), value),
                 Entry::Vacant(entry) => {
-                    entry.insert(DropGuard::new(value.keep()));
+                    entry.insert(value.keep());
                     break;
                 }
             }
@@ -302,9 +301,7 @@ impl Identifier {
             if earlier == 0 {
                 // Left in place, the remaining values would keep the allocator from reusing the pages of the others.
                 let sample = shard.iter().filter(|(it, _)| it.low & mask == 0);
-                *shard = sample
-                    .map(|(it, value)| (*it, DropGuard::new((***value).copy())))
-                    .collect();
+                *shard = sample.map(|(it, value)| (*it, (**value).copy())).collect();
             } else {
                 shard.retain(|it, _| it.low & mask == 0);
             }

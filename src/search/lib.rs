@@ -21,7 +21,6 @@ pub mod defects;
 pub mod diagnostics;
 pub mod digest;
 pub mod disk;
-pub mod drops;
 pub mod edges;
 pub mod error;
 pub mod fairness;

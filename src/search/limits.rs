@@ -72,12 +72,16 @@ pub struct Progress {
     pub states: usize,
     /// The number of transitions generated so far.
     pub transitions: u64,
-    /// The depth of the layer that is being generated, in steps from an initial state.
+    /// The depth of the layer that is being generated, in steps from an initial state. A search that looks ahead has
+    /// also found deeper states.
     pub depth: usize,
     /// The number of states that are found but not expanded; in a simulation, the number of remaining walks.
     pub queue: usize,
     /// Time since the run began.
     pub elapsed: Duration,
+    /// The number of times that the search has started again, for example to find the shortest path to a violation. The
+    /// counts are those of the latest start.
+    pub restarts: usize,
 }
 
 /// A diagnostic event during a run, such as a resumed checkpoint or a hint. It is not part of the report.
@@ -117,6 +121,8 @@ pub enum Notice {
     Running(Progress),
     /// A large search has ended before its last state, because every property was decided.
     Decided,
+    /// A long search starts again, in this way and for this reason.
+    Restarted(&'static str),
 }
 
 /// A confirmed counterexample of a run that has not ended.
@@ -163,6 +169,7 @@ impl fmt::Display for Notice {
             Notice::Decided => {
                 f.write_str("the search ended early, because every property was decided")
             }
+            Notice::Restarted(why) => write!(f, "the search starts again {why}"),
             Notice::Audit(audit) => f.write_str(&audit.text),
             Notice::Invalid(why) => write!(f, "error: {why}"),
             Notice::Reason { property, why } => write!(f, "{property}: {why}"),

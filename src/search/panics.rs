@@ -1,10 +1,9 @@
 //! Catches panics of the checked code without printing them.
 
 use std::cell::{Cell, RefCell};
-use std::panic::{self, AssertUnwindSafe};
+use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 use std::sync::Once;
 
-use super::drops::is_fatal_drop;
 use super::invalid::{panic_message, refusal};
 
 thread_local! {
@@ -29,6 +28,12 @@ pub fn catch_panic<T>(call: impl FnOnce() -> T) -> Result<T, String> {
         }
         message + &location.unwrap_or_default()
     })
+}
+
+/// Returns whether Rust aborts the process after this panic, because a destructor has panicked during unwinding.
+pub fn is_fatal_drop(panic: &PanicHookInfo<'_>) -> bool {
+    // `PanicHookInfo::can_unwind` is unstable.
+    panic.payload_as_str() == Some("panic in a destructor during cleanup")
 }
 
 /// Installs a panic hook that is silent within [`catch_panic`], because a search can hit the same panic thousands of times.

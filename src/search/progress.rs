@@ -57,6 +57,8 @@ fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
 /// Sends periodic progress reports to an observer.
 pub struct ProgressReporter {
     last: Duration,
+    /// The time at which this search began. Earlier searches may have used the same clock.
+    started: Option<Duration>,
     /// The number of states that were expanded before this process resumed the search.
     inherited: u32,
     /// The bit mask of the properties that were already passed to [`SearchContext::on_found`].
@@ -68,6 +70,7 @@ impl ProgressReporter {
     pub fn after(explored: &Explored) -> Self {
         ProgressReporter {
             last: Duration::ZERO,
+            started: None,
             announced: 0,
             inherited: explored.ancestry.families().saturating_sub(1),
         }
@@ -82,29 +85,38 @@ impl ProgressReporter {
             }
         }
         let (elapsed, observer) = (setting.clock.elapsed(), setting.observer);
+        let started = *self.started.get_or_insert(elapsed);
         if elapsed < self.last + REPORT_EVERY {
             return;
         }
         self.last = elapsed;
+        let ahead = explored.ahead;
+        // The breadth-first search also queues the states that the lookahead has expanded.
+        let queue = if ahead.is_used {
+            ahead.unexpanded
+        } else {
+            queue
+        };
         let progress = Progress {
-            states: explored.states() + explored.ahead.states,
+            states: explored.states() + ahead.states,
             transitions: explored.transitions,
             depth: explored.depth(),
             queue,
             elapsed,
+            restarts: 0,
         };
         // Layers say little about a space that is mostly explored depth first.
-        let Some((growth, states)) =
-            extrapolate(&explored.layers).filter(|_| explored.ahead.states == 0)
+        let Some((growth, states)) = extrapolate(&explored.layers).filter(|_| ahead.states == 0)
         else {
             return observer.progress(&progress);
         };
         let found = progress.states;
         let states = states.filter(|states| *states.end() >= found);
+        let seconds = (elapsed - started).max(REPORT_EVERY).as_secs_f64();
         let estimate = Estimate {
             growth,
             states: states.map(|states| found.max(*states.start())..=*states.end()),
-            rate: (found - queue - self.inherited as usize) as f64 / elapsed.as_secs_f64(),
+            rate: (found - queue - self.inherited as usize) as f64 / seconds,
         };
         observer.estimated(&progress, &estimate);
     }

@@ -162,7 +162,11 @@ fn check(program: Program) -> Check<Program> {
 
 fn results(checked: &Checked<Program>) -> String {
     assert_eq!(checked.error(), None);
-    let counts = (checked.states(), checked.transitions(), checked.depth());
+    let counts = (
+        checked.states(),
+        checked.transitions(),
+        checked.depth().unwrap(),
+    );
     let verdicts = PROPERTIES.map(|name| (name, checked.verdict(name), checked.path(name)));
     format!("{counts:?} {verdicts:?}")
 }

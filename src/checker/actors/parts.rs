@@ -8,7 +8,6 @@ use std::hash::Hash;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use concord_search::drops::{DropGuard, try_drop};
 use concord_search::memo::{Contents, Decoder, Interner, Machine};
 use stateright::actor::{ActorModelState, Envelope, Network};
 
@@ -102,25 +101,11 @@ impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
         actor: usize,
         reaction: Reaction<A>,
     ) -> (Node, Rc<[u32]>) {
-        // All values are guarded or interned before the destructor of any is tried.
-        let mut envelopes = DropGuard::new(reaction.sent.into_iter());
-        let (state, is_new_state) = self.states[actor].insert(reaction.state);
-        let (runtime, is_new_runtime) = self.runtimes[actor].insert(reaction.runtime);
-        if is_new_state {
-            try_drop::<A::State>(&self.states[actor][state]);
-        }
-        if is_new_runtime {
-            try_drop(&self.runtimes[actor][runtime]);
-        }
-        let mut sent = Vec::new();
-        for envelope in &mut *envelopes {
-            let (number, is_new) = self.envelopes.insert(envelope);
-            if is_new {
-                try_drop(&self.envelopes[number]);
-            }
-            sent.push(number);
-        }
-        (Node { state, runtime }, sent.into())
+        let state = self.states[actor].intern(reaction.state);
+        let runtime = self.runtimes[actor].intern(reaction.runtime);
+        let sent = reaction.sent.into_iter();
+        let sent = sent.map(|envelope| self.envelopes.intern(envelope));
+        (Node { state, runtime }, sent.collect())
     }
 
     /// Inserts the `sent` envelopes into an inbox in sorted order, and returns the id of the resulting inbox.

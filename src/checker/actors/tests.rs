@@ -231,7 +231,7 @@ fn counts(checked: &Checked<System>) -> Counts {
     (
         checked.states(),
         checked.transitions(),
-        checked.depth(),
+        checked.depth().unwrap(),
         steps,
     )
 }
@@ -268,7 +268,9 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
         println!("seed {seed}");
         let is_live = draw((seed, 4), 2) == 0;
         let check = || with_properties(Check::actors(system(seed)), is_live);
-        let plain = with_properties(Check::new(system(seed)), is_live).run();
+        let plain = with_properties(Check::new(system(seed)), is_live)
+            .breadth_first()
+            .run();
         let mut all = vec![check().threads(1 + seed as usize % 2).run()];
         let spilling = Disk::temporary().spill_at(50);
         // Liveness across a boundary takes a second, unmemoized search, in which stateright's timers can collide.

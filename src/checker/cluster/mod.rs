@@ -31,7 +31,7 @@
 //! you gave to [`Cluster::new`], and memoizes each node's steps, so predicates and nodes must have no side effects.
 //! `--bound` changes `replicas`, `calls` and the maximum number of each fault.
 
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use concord_search::identifier::Identifier;
@@ -99,8 +99,6 @@ pub struct Cluster<P: Protocol> {
     environment: Environment,
     /// Whether a message was ever merged with an equal one, which the restrictions report.
     has_merged: AtomicBool,
-    /// The number of steps whose results had their destructors audited.
-    drop_audits: AtomicU32,
     /// The value of the bound [`IDENTICAL_CALLS`].
     identical_calls: u8,
     /// Whether a bound was set by name. The kinds in [`ClusterBounds::never`] may then occur, so they are optional.
@@ -159,7 +157,6 @@ impl<P: Protocol> Cluster<P> {
             outages: Outages::default(),
             environment: Environment::default(),
             has_merged: AtomicBool::new(false),
-            drop_audits: AtomicU32::new(0),
             identical_calls: 0,
             has_changed_bounds: false,
         }

@@ -1,10 +1,8 @@
 //! The transition function of a cluster.
 
-use std::mem::ManuallyDrop;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use concord_search::drops::try_drop;
 use concord_search::invalid::ENDLESS;
 
 use super::Cluster;
@@ -20,9 +18,6 @@ use super::state::{Client, Host, State, StepEnd, Writes};
 
 /// The maximum number of effects of one step, if its publications succeed at once.
 const MAX_EFFECTS: usize = 100_000;
-
-/// The number of a cluster's first steps whose results have their destructors audited, which costs a copy of each.
-const DROP_AUDITS: u32 = 1024;
 
 /// A node's step whose effects have not been executed yet.
 pub(super) struct Step<P: Protocol> {
@@ -950,14 +945,6 @@ impl<P: Protocol> Cluster<P> {
                 let event = Event::Published { ticket, ok: true };
                 self.protocol.step(&mut machine, event, &mut effects);
             }
-        }
-        if self.drop_audits.load(Ordering::Relaxed) < DROP_AUDITS {
-            // A state has several copies of these values, and a second panic among their destructors would abort.
-            let results = ManuallyDrop::new((machine, effects));
-            try_drop(&results.0);
-            results.1.iter().for_each(try_drop);
-            (machine, effects) = ManuallyDrop::into_inner(results);
-            self.drop_audits.fetch_add(1, Ordering::Relaxed);
         }
         debug_assert!(
             self.believes_its_disk(host, &machine, &effects),

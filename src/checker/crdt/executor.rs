@@ -13,7 +13,6 @@ use std::slice;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use concord_search::drops::{DropGuard, GuardedCache, GuardedVec};
 use concord_search::invalid::refuse;
 use concord_search::panics::catch_panic;
 use foldhash::HashMap;
@@ -30,7 +29,6 @@ use super::{Replicated, diagnosis};
 const CONFIGURED: &str = "the bounds enable only inputs that have a callback";
 
 type Callback<F> = Option<Arc<F>>;
-type CachedExecutor = GuardedCache<Box<dyn Executor>>;
 
 /// The user's closures that were passed to a `Convergence`: the constructor, the sync callbacks and the properties.
 #[expect(clippy::type_complexity, reason = "each signature occurs once")]
@@ -111,7 +109,7 @@ pub(super) trait Executor {
 
 thread_local! {
     /// This thread's executor, with the id of the [`Histories`] table that its caches refer to.
-    static CURRENT: RefCell<Option<(u64, CachedExecutor)>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<(u64, Box<dyn Executor>)>> = const { RefCell::new(None) };
 }
 
 /// Passes this thread's executor for a table to `call`.
@@ -121,13 +119,8 @@ pub(super) fn with<T>(
     call: impl FnOnce(&mut dyn Executor) -> T,
 ) -> T {
     let current = CURRENT.take().filter(|(id, _)| *id == table.id);
-    let (_, mut executor) = current.unwrap_or_else(|| {
-        (
-            table.id,
-            GuardedCache::new(Arc::clone(data_type).executor()),
-        )
-    });
-    let result = call(&mut **executor);
+    let (_, mut executor) = current.unwrap_or_else(|| (table.id, Arc::clone(data_type).executor()));
+    let result = call(&mut *executor);
     CURRENT.set(Some((table.id, executor)));
     result
 }
@@ -164,9 +157,9 @@ struct TypedExecutor<R: Replicated> {
     /// The latest instance of each replica, with its history. An input that extends that history needs no replay.
     live: [Option<(HistoryId, Live<R>)>; super::bounds::MAX_REPLICAS],
     outputs: HashMap<HistoryId, Rc<Output<R>>>,
-    values: HashMap<ValueId, Rc<DropGuard<R::Value>>>,
-    value_ids: HashMap<Rc<DropGuard<R::Value>>, ValueId>,
-    op_texts: HashMap<GuardedVec<R::Op>, Arc<[Arc<str>]>>,
+    values: HashMap<ValueId, Rc<R::Value>>,
+    value_ids: HashMap<Rc<R::Value>, ValueId>,
+    op_texts: HashMap<Vec<R::Op>, Arc<[Arc<str>]>>,
     /// The last case that satisfied the specifications, with the set of those that constrained it. Consecutive steps
     /// often share a case.
     satisfying: (Case, u8),
@@ -184,9 +177,9 @@ struct Case {
 /// A replica instance, with its current value and its possible operations.
 struct Live<R: Replicated> {
     /// Boxed, because replays nest and a replica can be large.
-    replica: DropGuard<Box<R>>,
-    value: DropGuard<R::Value>,
-    ops: GuardedVec<R::Op>,
+    replica: Box<R>,
+    value: R::Value,
+    ops: Vec<R::Op>,
 }
 
 impl<R: Replicated> Live<R> {
@@ -197,15 +190,15 @@ impl<R: Replicated> Live<R> {
 
 /// The operation, message or request that a replica produced on an input.
 enum Output<R: Replicated> {
-    Operation(DropGuard<R::Op>, Option<DropGuard<R::Message>>),
-    Message(DropGuard<R::Message>),
-    Request(DropGuard<Box<dyn Any>>),
+    Operation(R::Op, Option<R::Message>),
+    Message(R::Message),
+    Request(Box<dyn Any>),
 }
 
 impl<R: Replicated> Output<R> {
     fn message(&self) -> Option<&R::Message> {
         match self {
-            Output::Operation(_, message) => message.as_deref(),
+            Output::Operation(_, message) => message.as_ref(),
             Output::Message(message) => Some(message),
             Output::Request(_) => None,
         }
@@ -216,7 +209,7 @@ struct Reaction<R: Replicated> {
     live: Live<R>,
     output: Option<Output<R>>,
     /// The other replica after a sync session, before its value is read.
-    peer: Option<DropGuard<Box<R>>>,
+    peer: Option<Box<R>>,
 }
 
 impl<R: Replicated> Executor for TypedExecutor<R> {
@@ -227,7 +220,7 @@ impl<R: Replicated> Executor for TypedExecutor<R> {
         let id = self.record(table, inputs, reaction);
         if let (Some(peer), Input::Session(before, initiates)) = (peer, inputs.last) {
             let inputs = table.extend(before, Input::Session(inputs.parent, !initiates));
-            let reaction = read(table, &inputs, peer.into_inner()).map(|live| Reaction {
+            let reaction = read(table, &inputs, peer).map(|live| Reaction {
                 live,
                 output: None,
                 peer: None,
@@ -247,7 +240,7 @@ impl<R: Replicated> Executor for TypedExecutor<R> {
 
     fn invariant(&mut self, table: &Histories, index: usize, values: &[ValueId]) -> Option<String> {
         let values = Vec::from_iter(values.iter().map(|id| self.value(table, *id)));
-        let values = Vec::from_iter(values.iter().map(|value| &***value));
+        let values = Vec::from_iter(values.iter().map(|value| &**value));
         self.callbacks.invariant(index, &values)
     }
 }
@@ -277,10 +270,10 @@ impl<R: Replicated> TypedExecutor<R> {
             _ => {}
         }
         // A panic leaks the replicas: their destructors could panic again.
-        let mut replicas = ManuallyDrop::new((Some(replica.into_inner()), peer));
+        let mut replicas = ManuallyDrop::new((Some(replica), peer));
         let output = catch_panic(|| {
             let (replica, peer) = &mut *replicas;
-            let peer = peer.as_mut().map(|peer| &mut **peer.replica);
+            let peer = peer.as_mut().map(|peer| &mut *peer.replica);
             self.call(inputs.last, replica, &ops, received.as_deref(), peer)
                 .expect(CONFIGURED)
         })?;
@@ -309,10 +302,7 @@ impl<R: Replicated> TypedExecutor<R> {
         match (input, received) {
             (Input::Apply(index), _) => {
                 let op = ops.get(index as usize)?;
-                output = Some(Output::Operation(
-                    DropGuard::new(op.clone()),
-                    replica.apply(op).map(DropGuard::new),
-                ));
+                output = Some(Output::Operation(op.clone(), replica.apply(op)));
             }
             (Input::Receive(_), Some(received)) => {
                 if let Some(message) = received.message() {
@@ -321,19 +311,19 @@ impl<R: Replicated> TypedExecutor<R> {
             }
             (Input::SendState, _) => {
                 let state = callbacks.state.as_ref()?(replica);
-                output = Some(Output::Message(DropGuard::new(state)));
+                output = Some(Output::Message(state));
             }
             (Input::SendDelta(_), _) => {
                 let delta = callbacks.delta.as_ref()?(replica, peer?);
-                output = Some(Output::Message(DropGuard::new(delta)));
+                output = Some(Output::Message(delta));
             }
             (Input::Request, _) => {
                 let request = callbacks.request.as_ref()?(replica);
-                output = Some(Output::Request(DropGuard::new(request)));
+                output = Some(Output::Request(request));
             }
             (Input::Reply(_), Some(Output::Request(request))) => {
-                let reply = callbacks.reply.as_ref()?(replica, &***request);
-                output = Some(Output::Message(DropGuard::new(reply)));
+                let reply = callbacks.reply.as_ref()?(replica, &**request);
+                output = Some(Output::Message(reply));
             }
             (Input::Session(_, true), _) => callbacks.session.as_ref()?(replica, peer?),
             (Input::Session(_, false), _) => callbacks.session.as_ref()?(peer?, replica),
@@ -432,7 +422,7 @@ impl<R: Replicated> TypedExecutor<R> {
         Rc::clone(&self.outputs[&id])
     }
 
-    fn value(&mut self, table: &Histories, id: ValueId) -> Rc<DropGuard<R::Value>> {
+    fn value(&mut self, table: &Histories, id: ValueId) -> Rc<R::Value> {
         if let Some(value) = self.values.get(&id) {
             return Rc::clone(value);
         }
@@ -440,7 +430,7 @@ impl<R: Replicated> TypedExecutor<R> {
         self.remember(id, value)
     }
 
-    fn remember(&mut self, id: ValueId, value: DropGuard<R::Value>) -> Rc<DropGuard<R::Value>> {
+    fn remember(&mut self, id: ValueId, value: R::Value) -> Rc<R::Value> {
         let value = Rc::new(value);
         self.values.insert(id, Rc::clone(&value));
         self.value_ids.insert(Rc::clone(&value), id);
@@ -448,12 +438,7 @@ impl<R: Replicated> TypedExecutor<R> {
     }
 
     /// Returns the id of a value. Ids are valid on all threads, and only values that are equal by `==` share one.
-    fn intern(
-        &mut self,
-        table: &Histories,
-        value: &DropGuard<R::Value>,
-        witness: HistoryId,
-    ) -> ValueId {
+    fn intern(&mut self, table: &Histories, value: &R::Value, witness: HistoryId) -> ValueId {
         if let Some(id) = self.value_ids.get(value) {
             return *id;
         }
@@ -474,12 +459,12 @@ impl<R: Replicated> TypedExecutor<R> {
         }
     }
 
-    fn texts(&mut self, ops: &GuardedVec<R::Op>) -> Arc<[Arc<str>]> {
+    fn texts(&mut self, ops: &[R::Op]) -> Arc<[Arc<str>]> {
         if let Some(texts) = self.op_texts.get(ops) {
             return Arc::clone(texts);
         }
         let texts: Arc<[_]> = ops.iter().map(|op| format!("{op:?}").into()).collect();
-        self.op_texts.insert(ops.clone(), Arc::clone(&texts));
+        self.op_texts.insert(ops.to_vec(), Arc::clone(&texts));
         texts
     }
 
@@ -506,7 +491,7 @@ impl<R: Replicated> TypedExecutor<R> {
         let reads = Vec::from_iter(reads.map(|((visible, seen, _), value)| Read {
             visible: slice::from_ref(visible),
             seen: slice::from_ref(seen),
-            value: &***value,
+            value: &**value,
         }));
         let mut parts = Vec::new();
         for &id in &case.operations {
@@ -521,9 +506,9 @@ impl<R: Replicated> TypedExecutor<R> {
             };
             Some(Event {
                 replica: inputs.replica.into(),
-                op: &**op,
-                before: &***before,
-                after: &***after,
+                op,
+                before: &**before,
+                after: &**after,
                 id: table.operation(inputs).trailing_zeros() as usize,
                 seen: slice::from_ref(&table[inputs.parent].inputs.seen),
             })
@@ -590,14 +575,9 @@ fn read<R: Replicated>(
     let may_apply = (inputs.past.count_ones() as usize) < bounds.operations;
     let fresh = may_apply.then(|| bounds.fresh(inputs.replica, inputs.applied + 1));
     let ops = |fresh| replica.ops(fresh);
-    let (value, ops) = catch_panic(|| {
-        (
-            DropGuard::new(replica.value()),
-            GuardedVec(fresh.map_or_else(Vec::new, ops)),
-        )
-    })?;
+    let (value, ops) = catch_panic(|| (replica.value(), fresh.map_or_else(Vec::new, ops)))?;
     Ok(Live {
-        replica: DropGuard::new(ManuallyDrop::into_inner(replica)),
+        replica: ManuallyDrop::into_inner(replica),
         value,
         ops,
     })

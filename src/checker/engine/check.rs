@@ -2,7 +2,6 @@
 
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
-use std::mem::needs_drop;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -97,10 +96,6 @@ pub struct Check<M: Model> {
     limits: Limits,
     max_depth: Option<usize>,
     seed: u64,
-    /// Whether the model or one of the closures has a destructor, for which the caller may wait.
-    needs_drop: bool,
-    /// Whether the result may own the model and the closures even then.
-    keeps_model: bool,
     observer: Box<dyn Observer + Send + Sync>,
 }
 
@@ -108,7 +103,7 @@ impl<M: Model + 'static> Check<M> {
     /// Creates a check of the model's own properties, on one thread and without limits.
     ///
     /// For a [`Checkable`] model, use [`Check::declared`]. A [`Cluster`] is refused, because it needs [`Check::cluster`].
-    /// For an `ActorModel`, [`Check::actors`] is usually faster.
+    /// For an `ActorModel`, [`Check::actors`] is about four times as fast.
     #[must_use]
     pub fn new(model: M) -> Self {
         Self::with(Definition::plain(), model)
@@ -169,16 +164,8 @@ impl<M: Model + 'static> Check<M> {
             limits: Limits::default(),
             max_depth: None,
             seed: 0,
-            needs_drop: needs_drop::<M>(),
-            keeps_model: false,
             observer: Box::new(()),
         }
-    }
-
-    /// Returns a closure that the definition is about to store, after noting whether it has a destructor.
-    fn own<F>(&mut self, closure: F) -> F {
-        self.needs_drop |= needs_drop::<F>();
-        closure
     }
 
     /// Sets the model's name in reports and counterexamples. The default is the name of its type. A resumed checkpoint
@@ -239,7 +226,6 @@ impl<M: Model + 'static> Check<M> {
         property: PropertyInfo,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let p = self.own(p);
         self.definition.properties.push(property);
         self.definition
             .predicates
@@ -308,7 +294,6 @@ impl<M: Model + 'static> Check<M> {
         from: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
         to: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let from = self.own(from);
         self.definition
             .predicates
             .push(Condition::Added(Arc::new(from)));
@@ -368,7 +353,6 @@ impl<M: Model + 'static> Check<M> {
     ) -> Self {
         let mut property = PropertyInfo::new(name, Kind::Always);
         property.is_transition = true;
-        let step = self.own(step);
         self.definition.transitions.push((name, Arc::new(step)));
         self.property(property, start)
     }
@@ -388,7 +372,6 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let p = self.own(p);
         self.definition.termination.push(Arc::new(p));
         self
     }
@@ -401,7 +384,6 @@ impl<M: Model + 'static> Check<M> {
         omission: Omission,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let p = self.own(p);
         self.definition.premises.push(Premise {
             property: None,
             omission,
@@ -485,7 +467,6 @@ impl<M: Model + 'static> Check<M> {
         explain: impl Fn(&M, &[M::State], &[M::Action]) -> String + Send + Sync + 'static,
     ) -> Self {
         if let Some(name) = self.last_property() {
-            let explain = self.own(explain);
             self.definition.explainers.push((name, Arc::new(explain)));
         }
         self
@@ -572,8 +553,6 @@ impl<M: Model + 'static> Check<M> {
         get: impl Fn(&M) -> u64 + Send + Sync + 'static,
         set: impl Fn(&mut M, u64) -> Result<(), String> + Send + Sync + 'static,
     ) -> Self {
-        let get = self.own(get);
-        let set = self.own(set);
         self.definition.parameters.push(Parameter {
             name,
             get: Box::new(move |model| get(model)),
@@ -603,15 +582,15 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Finds the depth and the shortest examples during the check, which takes more time and memory.
+    /// Finds the depth and the shortest examples of a pass of any size, which takes more time and memory.
     ///
-    /// A safety check of an unmemoized model may otherwise discard its graph after 100,000 states, if its result can
-    /// [keep the model](Check::keep_model). If it then finds a violation or exceeds [`Check::max_states`], it starts
-    /// again. If it passes, its text omits the depth, and [`Checked::depth`] and [`Checked::path`] search again. This
-    /// option avoids each of these second searches, and changes no verdict, count or path.
+    /// A safety check of an unmemoized model may otherwise discard its graph after a million states. If it passes, it
+    /// has no [depth](Checked::depth), and only the examples among its first thousand states. If it finds a violation,
+    /// it starts again breadth first, and [says so](Progress::restarts). This option changes no verdict, count or
+    /// counterexample. A check with a limit always keeps its graph, and so does the command.
     ///
-    /// Use it if you expect a violation. Otherwise, [`Check::fail_fast`] can visit about 30 times as many states as a
-    /// breadth-first search needs. A check with a time or memory limit always keeps its graph, and so does the command.
+    /// Use it also if you expect a violation. Otherwise, [`Check::fail_fast`] can visit about 30 times as many states as
+    /// it reports, and [`Check::max_states`] about twice as many.
     #[must_use]
     pub fn breadth_first(mut self) -> Self {
         self.options.is_breadth_first = true;
@@ -619,23 +598,12 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Lets the result own the model and the closures of this check, so that a large search can
-    /// [discard its graph](Check::breadth_first), which saves time and memory.
+    /// Lets a safety check of an unmemoized model [discard its graph](Check::breadth_first) from the start, and even under
+    /// a time or memory limit. It then needs about 11 bytes for each state.
     ///
-    /// This is the default if none of them has a destructor. Otherwise [`run`](Check::run) drops them before it
-    /// returns, because the caller may be waiting for an `Arc` or a channel that they hold.
-    #[must_use]
-    pub fn keep_model(mut self) -> Self {
-        self.keeps_model = true;
-        self
-    }
-
-    /// Lets a safety check of an unmemoized model run purely depth first. It then records no graph even under a time or
-    /// memory limit, but may never reach a shallow violation in an unbounded model.
-    ///
-    /// Counts and verdicts are unchanged, and a violation still gets a shortest counterexample from a second search.
-    /// In a pass, `sometimes` properties have no example, and the depth is that of the longest path taken. A search
-    /// that is memoized, symmetric, on disk, for liveness, or limited in states or depth ignores this option.
+    /// Counts, verdicts and counterexamples are unchanged, unless the limit ends the second search that a violation
+    /// needs. A search that is memoized, symmetric, on disk, for liveness, or limited in states or depth ignores this
+    /// option.
     #[must_use]
     pub fn depth_first(mut self) -> Self {
         self.options.is_depth_first = true;
@@ -679,7 +647,6 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         selects: impl Fn(&M::Action) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let selects = self.own(selects);
         self.definition.weak.push(Box::new(selects));
         self
     }
@@ -690,7 +657,6 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         selects: impl Fn(&M::Action) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let selects = self.own(selects);
         self.definition.strong.push(Box::new(selects));
         self
     }
@@ -731,7 +697,6 @@ impl<M: Model + 'static> Check<M> {
     where
         K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
     {
-        let key = self.own(key);
         let groups = &mut self.definition.groups;
         groups.push((
             strength,
@@ -755,7 +720,6 @@ impl<M: Model + 'static> Check<M> {
     where
         K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
     {
-        let groups = self.own(groups);
         self.definition.groups.push((
             Strength::Strong,
             Box::new(move |model, state, action, keys, add| {
@@ -783,7 +747,6 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         label: impl Fn(&M, &M::State) -> String + Send + Sync + 'static,
     ) -> Self {
-        let label = self.own(label);
         self.definition.label = Some(Arc::new(label));
         self
     }
@@ -916,9 +879,9 @@ impl<M: Searchable> Check<M> {
     /// Runs the check in memory, and returns its result. Explores every reachable state, unless a limit is reached or
     /// the model panics.
     ///
-    /// Once every property is violated or reached, a search of more than about a million states ends early, so that an
-    /// unbounded model gets its result. Without [`Check::max_states`], a smaller search that has found a violation ends
-    /// about a minute after every property is decided, so its counts can depend on the machine. If all properties are
+    /// Once every property is violated or reached, the search ends with its breadth-first layer, so that an unbounded
+    /// model gets its result. It still visits the first 10,000 states. Without [`Check::max_states`], a violation limits
+    /// that to about a minute, so the counts of a slow model can depend on the machine. If all properties are
     /// `sometimes`, the early end is a pass, although [`Checked::is_complete`] is false. To visit every state, add
     /// `always("all", |_, _| true)`.
     ///
@@ -1001,8 +964,7 @@ impl<M: Searchable> Check<M> {
         let mut search = Search::new(job, &self.limits, &*self.observer);
         search.max_depth = self.max_depth;
         search.wants_examples = true;
-        search.may_defer_depth =
-            !self.options.is_breadth_first && (self.keeps_model || !self.needs_drop);
+        search.needs_all_counts = self.options.is_breadth_first;
         search.prints_hint = true;
         let is_bounded = self.limits.max_states.or(self.max_depth).is_some();
         let plan = Plan {
@@ -1034,7 +996,6 @@ impl<M: Searchable> Check<M> {
         + Sync
         + 'static,
     ) -> Self {
-        let construct = self.own(construct);
         self.definition.line_actions = Some(Arc::new(construct));
         self
     }
@@ -1047,7 +1008,6 @@ impl<M: Searchable> Check<M> {
         mut self,
         holds: impl Fn(&M, &LogLine<'_>, &M::State, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let holds = self.own(holds);
         self.definition.line_constraints.push(Arc::new(holds));
         self
     }

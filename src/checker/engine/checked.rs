@@ -1,27 +1,21 @@
 //! The result of running a `Check`, and its formatting as text.
 
 use std::fmt::{self, Debug, Display};
-use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 
 use concord_search::assurance::Assurance;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::text::{States, tell_path};
 use concord_search::counterexample::walk::explain_violation;
-use concord_search::limits::{Limits, Notice, Stop};
-use concord_search::model::{
-    COMPUTABLE, Description, DynModel, Options, Property, Searchable, Verdict,
-};
+use concord_search::limits::{Notice, Stop};
+use concord_search::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdict};
 use concord_search::omission::Omission;
 use concord_search::readable::{self, MAX_COLUMNS, wrap_list};
 use concord_search::sampling::Sampling;
 use stateright::Model;
 
-use super::findings::{Depth, Findings, Job};
-use super::once::SharedOnce;
+use super::findings::{Findings, Job};
 use super::report::{self, Run, Strategy};
-use super::run::Search;
 use super::vacuity;
 
 /// The result of running a [`Check`](crate::Check): state counts, and each property's verdict and path.
@@ -29,22 +23,14 @@ pub struct Checked<M: Model> {
     summary: Summary,
     /// The counterexample or example path of each property, in the order of the summary.
     paths: Paths<M>,
-    second_search: Option<SecondSearch<M>>,
 }
 
 type Paths<M> = Vec<Option<Path<M>>>;
 
-/// The search that finds the depth and the examples of a pass that has kept no graph. It runs on first use.
-struct SecondSearch<M: Model> {
-    model: AssertUnwindSafe<Arc<dyn DynModel>>,
-    typed_paths: fn(&Findings) -> Paths<M>,
-    depth_and_paths: SharedOnce<(usize, Paths<M>)>,
-}
-
 /// The non-generic part of a check's result: counts, verdicts and counterexamples as text.
 struct Summary {
     run: Run,
-    depth: Depth,
+    has_depth: bool,
     error: Option<String>,
     stop: Option<Stop>,
     notices: Vec<Notice>,
@@ -90,23 +76,11 @@ impl<M: Model> Checked<M> {
 
     /// Returns the maximum distance of a state from the initial states, in steps.
     ///
-    /// After a large pass, the first call may [search again](crate::Check::breadth_first).
-    ///
-    /// # Panics
-    ///
-    /// If that second search fails, for example because the model is nondeterministic or the memory runs out.
+    /// A pass of more than a million states may not know it, unless the check is
+    /// [breadth first](crate::Check::breadth_first).
     #[must_use]
-    pub fn depth(&self) -> usize {
-        self.search_again()
-            .map_or(self.summary.run.depth, |(depth, _)| *depth)
-    }
-
-    fn search_again(&self) -> Option<&(usize, Paths<M>)> {
-        let search = self.second_search.as_ref()?;
-        Some(search.depth_and_paths.get_or_init(|| {
-            let findings = self.summary.search_with_graph(&search.model);
-            (findings.run.depth, (search.typed_paths)(&findings))
-        }))
+    pub fn depth(&self) -> Option<usize> {
+        self.summary.has_depth.then_some(self.summary.run.depth)
     }
 
     /// Returns whether the search explored every reachable state, or a pair invariant covers them.
@@ -178,29 +152,23 @@ impl<M: Model> Checked<M> {
 
     /// Returns a property's counterexample, or the example of a reached `sometimes`. A path without a cycle is a
     /// shortest one, except for an example that a random walk has found after a
-    /// [pair invariant](Assurance::proof) has verified the properties. After a large pass, the first call for an
-    /// example may [search again](crate::Check::breadth_first).
+    /// [pair invariant](Assurance::proof) has verified the properties. A pass without a [depth](Checked::depth) has
+    /// only the examples among its first thousand states.
     ///
     /// # Panics
     ///
-    /// If no property has this name, or if that second search fails.
+    /// If no property has this name.
     #[must_use]
     #[track_caller]
     pub fn path(&self, name: &str) -> Option<&Path<M>> {
-        let index = self.summary.index(name);
-        if self.paths[index].is_none() && self.summary.properties[index].verdict == Verdict::Reached
-        {
-            let (_, paths) = self.search_again()?;
-            return paths.get(index)?.as_ref();
-        }
-        self.paths[index].as_ref()
+        self.paths[self.summary.index(name)].as_ref()
     }
 
     /// Returns the number of steps in [`Checked::path`], or in the counterexample of a walk.
     ///
     /// # Panics
     ///
-    /// As [`Checked::path`].
+    /// If no property has this name.
     #[must_use]
     #[track_caller]
     pub fn steps(&self, name: &str) -> Option<usize> {
@@ -261,11 +229,6 @@ impl<M: Searchable> Checked<M> {
     pub(super) fn new(model: &Description<'static>, job: Job<'_>, findings: Findings) -> Self {
         Checked {
             paths: Self::typed_paths(&findings),
-            second_search: (findings.depth == Depth::Deferred).then(|| SecondSearch {
-                model: AssertUnwindSafe(Arc::clone(&model.model)),
-                typed_paths: Self::typed_paths,
-                depth_and_paths: SharedOnce::new(),
-            }),
             summary: Summary::new(model, job, findings),
         }
     }
@@ -322,7 +285,7 @@ impl Summary {
             && declared.all(|fair| fair.weak.is_empty() && fair.strong.is_empty());
         Summary {
             run: findings.run,
-            depth: findings.depth,
+            has_depth: findings.has_depth,
             error,
             stop: findings.stop,
             notices: findings.notices,
@@ -336,34 +299,6 @@ impl Summary {
                 false => "no fairness is assumed, but a path continues while an action is enabled",
             }),
         }
-    }
-
-    /// Repeats a search that has visited every state without a violation, and so needs none of its limits.
-    fn search_with_graph(&self, model: &Arc<dyn DynModel>) -> Findings {
-        let options = Options {
-            fails_fast: false,
-            is_depth_first: false,
-            ..self.options
-        };
-        let job = Job {
-            model: &self.run.model,
-            variant: None,
-        };
-        let limits = Limits {
-            threads: self.run.threads,
-            ..Limits::default()
-        };
-        let mut search = Search::new(job, &limits, &());
-        search.wants_examples = true;
-        let model = Description::new(Arc::clone(model), options);
-        let findings = search.run_in_memory(&model);
-        // The depth of a partial search would pass for that of the model.
-        assert!(
-            findings.run.complete && !findings.has_violation(),
-            "the second search, for the depth and the examples, has failed (`Check::breadth_first` needs none):\n{}",
-            Summary::new(&model, job, findings)
-        );
-        findings
     }
 
     fn write_bounds(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -424,7 +359,7 @@ impl Display for Summary {
             return writeln!(f, "{model}: error: {why}");
         }
         write!(f, "{model}: {states} states, {transitions} transitions")?;
-        if self.depth == Depth::Shown {
+        if self.has_depth {
             write!(f, ", depth {depth}")?;
         }
         writeln!(f)?;

@@ -20,18 +20,22 @@ pub(super) fn complete(
     if model.states.is_exact() {
         return Ok(Comparison::Exact);
     }
-    // Such a search has computed more states than it has counted. Whether those fit the budget depends on the threads.
-    if explored.stop.is_some() || explored.early_answers.is_some() {
+    // A search that stops has computed more states than it has counted. Whether those fit the budget depends on the threads.
+    if explored.stop.is_some() {
         return Ok(Comparison::Sampled);
     }
+    let is_decided = explored.early_answers.is_some();
     let is_resumed = |notice: &Notice| matches!(notice, Notice::Resumed { .. });
     let is_split = backend.is_distributed() || explored.notices.iter().any(is_resumed);
     // Of the states that another process or an earlier run has found, the signature recomputes only a small space.
     if is_split && explored.states() > SMALL_SPACE {
-        if !explored.complete || !model.states.has_users_states() {
+        if !(explored.complete || is_decided) || !model.states.has_users_states() {
             return Ok(Comparison::Sampled);
         }
         compare_nearest_states(model, clock)?;
+    }
+    if is_decided {
+        return Ok(Comparison::Sampled);
     }
     Ok(model.comparison())
 }

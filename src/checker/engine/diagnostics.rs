@@ -26,6 +26,10 @@ const EARLY_AUDIT: Duration = Duration::from_secs(1);
 /// The duration after which a search without a limit reports its progress, and the interval of further reports.
 const FIRST_REPORT: Duration = Duration::from_secs(30);
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+/// The duration from which a restart or a faster way to search is worth a notice.
+const NOTABLE: Duration = Duration::from_secs(2);
+
+const USE_ACTORS: &str = "`Check::actors(model)` usually searches an `ActorModel` four times as fast as `Check::new(model)`";
 
 /// Adds the notices of a diagnosis to the findings, or replaces them after a failed audit, unless the observer takes that over.
 pub(super) fn apply_diagnosis(
@@ -88,7 +92,7 @@ fn retake(model: &Description<'_>, path: &Path, cycle_start: Option<usize>) {
 }
 
 /// An observer that audits a long search early. If the search has no limit, it also reports its progress, and says once
-/// if it seems endless.
+/// if it seems endless. It counts the restarts, and passes on only those of a long search.
 pub(super) struct LongSearchWatch<'a> {
     observer: &'a dyn Observer,
     schema: &'a Schema,
@@ -98,6 +102,8 @@ pub(super) struct LongSearchWatch<'a> {
     /// Whether the notices also go to standard error, because the caller may never get a result to read them in.
     prints: bool,
     wants_hint: Cell<bool>,
+    has_advised_actors: Cell<bool>,
+    restarts: Cell<usize>,
     /// The time of the next report of progress, or `None` if the search has a limit.
     next_report: Cell<Option<Duration>>,
 }
@@ -121,11 +127,32 @@ impl<'a> LongSearchWatch<'a> {
             may_audit: matches!(backend, Backend::Memory | Backend::Disk(_)),
             prints: search.prints_hint && limits.memory.is_none(),
             wants_hint: Cell::new(!is_limited),
+            has_advised_actors: Cell::new(false),
+            restarts: Cell::new(0),
             next_report: Cell::new((!is_limited).then_some(FIRST_REPORT)),
         }
     }
 
+    /// Returns the hint for the report, if the search of an unmemoized actor model has taken long.
+    pub(super) fn given_hint(&self) -> Option<Notice> {
+        let hint = || Notice::Hint(USE_ACTORS.to_owned());
+        self.has_advised_actors.get().then(hint)
+    }
+
+    fn with_restarts(&self, progress: &Progress) -> Progress {
+        Progress {
+            restarts: self.restarts.get(),
+            ..*progress
+        }
+    }
+
     fn watch(&self, progress: &Progress) {
+        if self.schema.could_memoize
+            && progress.elapsed >= NOTABLE
+            && !self.has_advised_actors.replace(true)
+        {
+            self.observer.notice(&Notice::Hint(USE_ACTORS.to_owned()));
+        }
         if let Some(diagnostics) = &self.schema.diagnostics {
             let clock = self.clock;
             let has_stopped = || clock.stop().is_some();
@@ -171,17 +198,28 @@ impl<'a> LongSearchWatch<'a> {
 
 impl Observer for LongSearchWatch<'_> {
     fn progress(&self, progress: &Progress) {
+        let progress = &self.with_restarts(progress);
         self.observer.progress(progress);
         self.watch(progress);
     }
 
     fn estimated(&self, progress: &Progress, estimate: &Estimate) {
+        let progress = &self.with_restarts(progress);
         self.observer.estimated(progress, estimate);
         self.watch(progress);
     }
 
     fn notice(&self, notice: &Notice) {
-        self.observer.notice(notice);
+        if !matches!(notice, Notice::Restarted(_)) {
+            return self.observer.notice(notice);
+        }
+        self.restarts.update(|restarts| restarts + 1);
+        let elapsed = self.clock.elapsed();
+        if elapsed >= FIRST_REPORT && self.next_report.get().is_some() {
+            self.report(notice);
+        } else if elapsed >= NOTABLE {
+            self.observer.notice(notice);
+        }
     }
 
     fn violated(&self, property: &str, steps: &[String]) {

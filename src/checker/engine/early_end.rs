@@ -1,12 +1,13 @@
-//! Ends a large search once every property is decided, because its model may be unbounded.
+//! Ends a search once every property is decided, because its model may be unbounded.
 //!
-//! A smaller search runs to its end, so that its counts describe the model and not the place of a violation.
+//! A small search runs to its end, so that its counts describe the model and not the place of a violation.
 
 use std::cell::Cell;
 use std::time::Duration;
 
 use concord_search::bfs::Explored;
 use concord_search::frontier::Frontier;
+use concord_search::identifier::SMALL_SPACE;
 use concord_search::limits::{Clock, Limits};
 use concord_search::liveness::{self, Answer};
 use concord_search::model::{Description, Kind};
@@ -18,9 +19,10 @@ use super::findings::{Findings, Job};
 use super::report::Run;
 use super::vacuity;
 
-/// The number of states up to which a search runs to its end.
-const ORDINARY_STATES: usize = 1_024_000;
-/// The time for which a failed search with fewer states goes on once no safety property is open. Its steps may be slow, or its
+/// The number of further states after which a search that ends leaves a huge layer. It exceeds the states that one batch
+/// finds.
+const LAYER_MARGIN: usize = 1_024_000;
+/// The time for which a small failed search goes on once no safety property is open. Its steps may be slow, or its
 /// states may grow.
 const GRACE_PERIOD: Duration = Duration::from_secs(60);
 /// The factor by which a search grows between two attempts to end it. Each may look for cycles in the whole graph.
@@ -39,13 +41,15 @@ pub(super) struct EarlyEnd<'a> {
 }
 
 impl<'a> EarlyEnd<'a> {
-    /// Returns the rule for a search, or `None` if it cannot end early.
+    /// Returns the rule for a search, or `None` if it cannot end early. `awaits_violation` says whether a violation
+    /// ends the search after its layer in any case, so that this rule only has to leave a huge layer.
     pub(super) fn of(
         model: &'a Description<'a>,
         job: Job<'_>,
         limits: &Limits,
         backend: &Backend,
         clock: &'a Clock<'a>,
+        awaits_violation: bool,
     ) -> Option<Self> {
         let is_pass = only_seeks_examples(model);
         let is_strict = is_pass && model.schema().is_strict;
@@ -65,7 +69,11 @@ impl<'a> EarlyEnd<'a> {
             clock,
             strict_run: is_strict.then(blank_run),
             heeds_time,
-            next_states: Cell::new(ORDINARY_STATES),
+            next_states: Cell::new(if awaits_violation {
+                LAYER_MARGIN
+            } else {
+                SMALL_SPACE
+            }),
             next_time: Cell::new(None),
         })
     }
@@ -74,7 +82,7 @@ impl<'a> EarlyEnd<'a> {
     pub(super) fn attempt(&self, explored: &mut Explored, frontier: &mut dyn Frontier) -> bool {
         if !self
             .safety_properties()
-            .all(|index| self.is_found(explored, index))
+            .all(|index| explored.found[index].is_some())
         {
             return false;
         }
@@ -82,14 +90,11 @@ impl<'a> EarlyEnd<'a> {
             self.next_time
                 .set(Some(self.clock.elapsed() + GRACE_PERIOD));
         }
-        let ahead = explored.ahead;
-        if explored.states() + ahead.states > ORDINARY_STATES {
+        let states = explored.states();
+        if states + explored.ahead.states > SMALL_SPACE {
             // An open premise would keep the lookahead going.
             frontier.end_lookahead();
         }
-        // The progress of the lookahead depends on the threads, so it counts only if nothing is searched breadth first.
-        let unordered = if ahead.is_recording { 0 } else { ahead.states };
-        let states = explored.states() + unordered;
         // An end between layers is preferred, but one layer can be huge.
         let within_layer = self
             .next_states
@@ -115,9 +120,8 @@ impl<'a> EarlyEnd<'a> {
             explored.early_answers = self.liveness_violations(explored);
         }
         let ends = explored.early_answers.is_some();
-        if ends && is_large && unordered == 0 {
-            // The margin exceeds the states that one batch finds.
-            explored.early_limit = Some(within_layer + ORDINARY_STATES);
+        if ends && is_large {
+            explored.early_limit = Some(within_layer + LAYER_MARGIN);
         }
         ends
     }
@@ -138,18 +142,13 @@ impl<'a> EarlyEnd<'a> {
         })
     }
 
-    fn is_found(&self, explored: &Explored, index: usize) -> bool {
-        explored.found[index].is_some()
-            || explored.ahead.reached & self.model.compiled.claims[index].mask() != 0
-    }
-
     /// Returns whether the check would fail for a premise, a fault or an action that may still occur.
     fn lacks_witness(&self, explored: &Explored) -> bool {
         let Some(mut run) = self.strict_run.clone() else {
             return false;
         };
         run.actions = self.model.coverage(&explored.actions);
-        let is_unreached = |index| !self.is_found(explored, index);
+        let is_unreached = |index: usize| explored.found[index].is_none();
         let mut omissions = vacuity::unwitnessed(self.model, &run, &is_unreached);
         omission::allow(&mut omissions, &self.model.schema().allowed);
         !omission::are_allowed(&omissions)

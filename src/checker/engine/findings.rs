@@ -62,7 +62,8 @@ impl<'a> Job<'a> {
 pub(crate) struct Findings {
     /// The run's report, with counts but without property verdicts yet.
     pub(crate) run: Run,
-    pub(super) depth: Depth,
+    /// Whether the depth of `run` is that of the model. A large pass may not know it.
+    pub(super) has_depth: bool,
     /// The bounds in which the model of the paths differs from the user's.
     pub(crate) changes: Vec<Change>,
     pub(crate) stop: Option<Stop>,
@@ -83,16 +84,6 @@ pub(crate) struct Findings {
     pub(super) activity: Activity,
     /// The messages of the premises that the walks have met.
     pub(super) met: Vec<&'static str>,
-}
-
-/// The availability of a search's depth.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Depth {
-    Shown,
-    /// It is known, but the text omits it, because it might be deferred with another number of threads.
-    Hidden,
-    /// The search has kept no graph, so only a second one can find its depth and all examples.
-    Deferred,
 }
 
 /// The size of a search that has finished without a violation.
@@ -178,7 +169,7 @@ impl Findings {
     pub(super) fn new(run: Run, properties: Vec<Finding>) -> Self {
         Findings {
             run,
-            depth: Depth::Shown,
+            has_depth: true,
             changes: Vec::new(),
             stop: None,
             partial_search: None,

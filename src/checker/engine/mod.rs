@@ -11,7 +11,6 @@ mod diagnostics;
 mod early_end;
 mod exploration;
 pub(crate) mod findings;
-mod once;
 pub(crate) mod plan;
 pub(crate) mod report;
 pub(crate) mod run;

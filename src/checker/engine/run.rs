@@ -15,7 +15,7 @@ use concord_search::identifier::restarting;
 use concord_search::invalid::{panic_message, refusal};
 use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
 use concord_search::liveness::{Answer, Lasso};
-use concord_search::lookahead::{LookaheadMode, Speculation};
+use concord_search::lookahead::{MAX_GRAPH_STATES, Speculation};
 use concord_search::model::{
     BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict,
 };
@@ -27,7 +27,7 @@ use super::backend::Backend;
 use super::diagnostics::LongSearchWatch;
 use super::early_end::{EarlyEnd, only_seeks_examples};
 use super::exploration::explore;
-use super::findings::{Depth, Finding, Findings, Job, Outcome};
+use super::findings::{Finding, Findings, Job, Outcome};
 use super::plan::pacing::{Paced, Pacer};
 use super::report::{Run, Strategy};
 use super::{comparison, symmetry, vacuity};
@@ -40,9 +40,6 @@ const STARVES_CUT_ACTION: &str =
 /// The reason reported when a path cannot be replayed to produce its counterexample.
 pub(super) const DIVERGED: &str =
     "the model is nondeterministic: replaying the same steps reached a different state";
-
-const USE_ACTORS: &str =
-    "`Check::actors(model)` usually searches an `ActorModel` faster than `Check::new(model)`";
 
 /// The parameters of a search, apart from the model and the backend.
 #[derive(Clone, Copy)]
@@ -58,8 +55,8 @@ pub(crate) struct Search<'a> {
     pub(crate) stops_at_once: bool,
     /// Whether to compute an example path for each `sometimes` property that is reached.
     pub(crate) wants_examples: bool,
-    /// Whether the caller can compute the depth and the examples of a pass later.
-    pub(super) may_defer_depth: bool,
+    /// Whether the caller needs the depth of any pass, and reproducible counts per action kind from a search that stops.
+    pub(super) needs_all_counts: bool,
     /// Whether a search that has no limit and takes long says so on standard error.
     pub(super) prints_hint: bool,
     /// The end of the stage that the search belongs to.
@@ -78,7 +75,7 @@ impl<'a> Search<'a> {
             stops_early: true,
             stops_at_once: false,
             wants_examples: false,
-            may_defer_depth: false,
+            needs_all_counts: true,
             prints_hint: false,
             deadline: None,
             pacer: None,
@@ -137,15 +134,8 @@ impl<'a> Search<'a> {
             speculation: self.speculation(model, clock),
             backend,
         };
-        let hint = model
-            .schema()
-            .could_memoize
-            .then(|| Notice::Hint(USE_ACTORS.to_owned()));
-        if let Some(hint) = &hint {
-            self.observer.notice(hint);
-        }
         let mut findings = phases.run(model)?;
-        findings.notices.splice(..0, hint);
+        findings.notices.splice(..0, observer.given_hint());
         // A property that the search could not see is unknown, so that the check does not pass without it.
         let omitted = model.schema().omitted.iter();
         for property in omitted.filter(|_| !model.options.safety_only) {
@@ -164,20 +154,27 @@ impl<'a> Search<'a> {
     /// Decides how the searches may use the lookahead.
     fn speculation(&self, model: &Description<'_>, clock: &Clock<'_>) -> Speculation {
         let may_stop = !self.awaited(model).0.is_empty() || self.limits.max_states.is_some();
-        // Such a search ends at its last example in breadth-first order.
-        let ends_early = only_seeks_examples(model) && !model.properties.is_empty();
-        // A limit could end the second search that a violation needs. The checks of data types and nodes count their
-        // work, so they must not repeat it.
-        let may_repeat =
-            !clock.is_limited() && model.schema().simulator.is_none() && self.pacer.is_none();
-        let mode = if model.options.is_depth_first && !may_stop {
-            LookaheadMode::DepthFirst
-        } else if self.may_defer_depth && may_repeat && !ends_early {
-            LookaheadMode::Optimistic
+        let is_depth_first = model.options.is_depth_first;
+        // A limit could end the second pass that a violation needs. The checks of data types and nodes count their work,
+        // so they must not repeat it. A search for examples ends at the last one in breadth-first order.
+        let keeps_graph = self.needs_all_counts
+            || self.limits.max_states.is_some()
+            || clock.is_limited() && !is_depth_first
+            || model.schema().simulator.is_some()
+            || self.pacer.is_some()
+            || only_seeks_examples(model) && !model.properties.is_empty();
+        let max_graph_states = if keeps_graph {
+            usize::MAX
+        } else if is_depth_first {
+            0
         } else {
-            LookaheadMode::Recording
+            MAX_GRAPH_STATES
         };
-        Speculation::new(mode, may_stop)
+        let speculation = Speculation::new(max_graph_states, may_stop);
+        if may_stop && self.needs_all_counts {
+            speculation.withdraw();
+        }
+        speculation
     }
 
     /// Returns the indices of the invariants whose violation ends the search, and whether violating one of them
@@ -237,9 +234,14 @@ impl Phases<'_> {
         })
     }
 
+    fn restart(&self, why: &'static str) {
+        self.search.observer.notice(&Notice::Restarted(why));
+    }
+
     /// Searches again to find the path on which the model panicked or was nondeterministic. The failure is reported
     /// even if it does not recur.
     fn diagnose(&self, model: &Description<'_>, message: String) -> Result<Findings, SearchError> {
+        self.restart("to find the path to a failure of the model");
         let model = model.with(|options| options.mode = Mode::Diagnosing);
         let search = || self.search(&model, &self.backend.below("panic"));
         let (mut findings, _) = catch_unwind(AssertUnwindSafe(search)).map_err(|panic| {
@@ -275,6 +277,7 @@ impl Phases<'_> {
             }
             // The next search keeps its own states, and one budget must do for both.
             model.states.clear();
+            self.restart("to check liveness at the boundary");
             let model = model.with(|options| options.beyond = beyond);
             let (wider, _) = self.search(&model, &self.backend.below(name))?;
             findings.stop = findings.stop.or(wider.stop);
@@ -303,7 +306,13 @@ impl Phases<'_> {
         model: &Description<'_>,
         backend: &Backend,
     ) -> Result<(Findings, u64), SearchError> {
-        let (answers, mut explored) = restarting(|| self.explore(model, backend))?;
+        let has_started = Cell::new(false);
+        let (answers, mut explored) = restarting(|| {
+            if has_started.replace(true) {
+                self.restart("to compare all states, because two had one fingerprint");
+            }
+            self.explore(model, backend)
+        })?;
         let comparison = comparison::complete(model, &explored, backend, self.clock);
         let comparison = comparison.unwrap_or_else(|stop| {
             explored.stop = Some(stop);
@@ -360,17 +369,21 @@ impl Phases<'_> {
                 .push(Notice::Decided.to_string().into());
             // No further state could change this pass.
             run.complete = only_seeks_examples(model);
-            if explored.ahead.is_recording {
-                // The progress of the lookahead depends on the threads.
-                run.states = explored.states();
-                run.transitions = explored.followed;
-            }
+        }
+        if explored.ahead.is_used
+            && !explored.complete
+            && matches!(explored.stop, None | Some(Stop::States))
+        {
+            // The progress of the lookahead depends on the threads.
+            run.states = explored.states();
+            run.transitions = explored.followed;
         }
         let has_diverged = properties
             .iter()
             .any(|p| p.why.as_deref() == Some(DIVERGED));
         // The depth-first order may have caused the divergence, so the search is repeated once without it.
         if has_diverged && self.speculation.withdraw() {
+            self.restart("breadth first, because a path did not replay");
             return self.search(model, backend);
         }
         let mut findings = Findings {
@@ -380,13 +393,20 @@ impl Phases<'_> {
             ..Findings::new(run, properties)
         };
         findings.omit(omissions, has_all_states);
-        if explored.ahead.has_discarded_graph && explored.complete {
-            findings.depth = Depth::Deferred;
-        } else if self.speculation.may_lack_graph(states)
+        // Whether the graph was in fact discarded depends on the threads, and the result must not.
+        if explored.ahead.is_used
+            && self.speculation.may_discard_graph(states)
             && explored.complete
             && !findings.has_violation()
         {
-            findings.depth = Depth::Hidden;
+            findings.has_depth = false;
+            for (finding, found) in findings.properties.iter_mut().zip(&explored.found) {
+                if found.is_some_and(|id| id as usize >= self.speculation.breadth_first_states()) {
+                    finding
+                        .path
+                        .take_if(|_| finding.verdict == Verdict::Reached);
+                }
+            }
         }
         if has_diverged && model.guard.is_none() {
             findings.fail(DIVERGED.to_owned());
@@ -413,7 +433,7 @@ impl Phases<'_> {
         let goes_on = job.variant.is_none() && enough.is_empty();
         let speculation = &self.speculation;
         ThreadPool::run(limits.threads, observer, |pool, observer| {
-            let early_end = EarlyEnd::of(model, job, limits, backend, clock);
+            let early_end = EarlyEnd::of(model, job, limits, backend, clock, !enough.is_empty());
             let observer = &Paced {
                 observer,
                 pacer,

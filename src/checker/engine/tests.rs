@@ -9,6 +9,7 @@ use concord_search::limits::{Clock, Limits, Notice, Observer, Progress};
 use concord_search::model::{Description, Settings, Verdict};
 use concord_search::simulator::Work;
 use concord_search::time::Stopwatch;
+use stateright::actor::ActorModel;
 
 use crate::Check;
 use crate::crdt::{Convergence, Replicated};
@@ -237,6 +238,35 @@ impl Observer for Notices {
 }
 
 #[test]
+fn only_a_long_search_of_an_unmemoized_actor_model_gets_the_hint() {
+    type Actors = ActorModel<()>;
+    let hints = |check: fn(Actors) -> Check<Actors>, seconds: u64| {
+        let (model, options) = check(ActorModel::new((), ())).erase();
+        let model = Description::new(model, options);
+        let limits = Limits::default();
+        let notices = Notices::default();
+        let clock = Clock::start(&limits);
+        let search = Search::new(JOB, &limits, &notices);
+        let watch = LongSearchWatch::new(&search, &model, &Backend::Memory, &clock);
+        for seconds in 0..=seconds {
+            watch.progress(&Progress {
+                states: 7,
+                transitions: 9,
+                depth: 2,
+                queue: 1,
+                elapsed: Duration::from_secs(seconds),
+                restarts: 0,
+            });
+        }
+        let is_reported = watch.given_hint().is_some();
+        (notices.0.into_inner().unwrap().len(), is_reported)
+    };
+    assert_eq!(hints(Check::new, 1), (0, false));
+    assert_eq!(hints(Check::new, 5), (1, true));
+    assert_eq!(hints(Check::actors, 5), (0, false));
+}
+
+#[test]
 fn only_a_search_without_a_limit_reports_its_progress() {
     let reports = |limits: Limits| {
         let model = describe_set(1, Arc::default());
@@ -255,6 +285,7 @@ fn only_a_search_without_a_limit_reports_its_progress() {
                 depth: 2,
                 queue: 1,
                 elapsed: Duration::from_secs(seconds),
+                restarts: 0,
             });
         }
         notices.0.into_inner().unwrap()

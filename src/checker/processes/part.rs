@@ -6,7 +6,6 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::ops::{Deref, DerefMut};
 
-use concord_search::drops::try_drop;
 use concord_search::memo::{Contents, Interner};
 use concord_search::reads::processes::Tag;
 use serde::{Serialize, Serializer};
@@ -177,10 +176,7 @@ impl<T: PartValue> AnyPart for Part<T> {
     fn intern(&self, values: &mut dyn Any) -> u32 {
         let values: &mut Interner<T> = values.downcast_mut().expect(SAME_TYPES);
         let known = values.number(&self.value);
-        known.unwrap_or_else(|| {
-            try_drop(&self.value);
-            values.intern(self.value.clone())
-        })
+        known.unwrap_or_else(|| values.intern(self.value.clone()))
     }
 
     fn is(&self, values: &dyn Any, number: u32) -> bool {

@@ -2,7 +2,6 @@
 
 use std::any::Any;
 
-use concord_search::drops::DropGuard;
 use concord_search::invalid::refuse;
 use concord_search::memo::{Contents, Decoder};
 use concord_search::reads::processes::Recording;
@@ -89,11 +88,10 @@ impl<M: Processes> Rows<M> {
     /// Calls `changed` with the index and the new value id of each part that the successor `next` has replaced.
     pub(super) fn changes(
         &mut self,
-        next: M::State,
+        mut next: M::State,
         recording: &Recording,
         mut changed: impl FnMut(u8, u32),
     ) {
-        let mut next = DropGuard::new(next);
         let Loaded { state, row } = &self.loaded;
         let width = each::<M>(&mut next, |at, part| {
             let Some(values) = self.values.get_mut(at) else {
@@ -110,7 +108,7 @@ impl<M: Processes> Rows<M> {
         });
         recording.read_copies();
         // With its parts restored, the successor can differ only in other fields.
-        if width != row.len() || *next != *state {
+        if width != row.len() || next != *state {
             refuse(format_args!(
                 "two states differ outside the parts that `Processes::parts` adds:\n  {state:?}\n  {next:?}\n\
                  Wrap every field that changes in a `Part`, and add the same parts in every state"

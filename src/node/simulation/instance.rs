@@ -5,7 +5,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_search::drops::DropGuard;
 use concord_search::invalid::abort_check;
 use concord_search::panics::catch_panic;
 use concord_search::simulator::Work;
@@ -97,7 +96,7 @@ pub(crate) trait LiveRuntime: Send + Sync {
 
 /// A live node in this process.
 pub(crate) struct Local<N: Node> {
-    node: Option<DropGuard<N>>,
+    node: Option<N>,
     /// The node's timers, durable value, opened connections and number of fresh ids.
     status: Status,
     place: [u8; 2],
@@ -153,10 +152,10 @@ impl<N: Node> Instance for Local<N> {
                     ..event.into()
                 };
                 context.begin(&input, false);
-                let node = self.node.take().map(DropGuard::into_inner);
-                self.node = Some(DropGuard::new(handle(node, &input.event, &mut context)));
+                let node = self.node.take();
+                self.node = Some(handle(node, &input.event, &mut context));
             }
-            if let Some(node) = self.node.as_deref().filter(|_| context.answer.is_done()) {
+            if let Some(node) = self.node.as_ref().filter(|_| context.answer.is_done()) {
                 observe(node, wanted, &mut context);
                 context.answer.status.state =
                     self.show.filter(|_| wanted.state).map(|show| show(node));

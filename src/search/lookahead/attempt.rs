@@ -1,18 +1,17 @@
-//! Runs a search with the lookahead, and gives it up if only the plain breadth-first search has the right result.
+//! Runs a search with the lookahead, and its second pass if it needs one.
 
 use std::any::Any;
-use std::cell::RefCell;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use super::sweep::Sweep;
-use super::{BUDGET, LookaheadMode, Speculation};
+use super::turn::PredicatePanic;
+use super::{Expander, Lookahead, Speculation};
 use crate::bfs::{self, Explored, SearchContext};
-use crate::frontier::{Detail, Frontier};
+use crate::frontier::Frontier;
 use crate::identifier::Restart;
+use crate::limits::Notice;
 use crate::model::Description;
 
-/// Replaces [`BUDGET`] in a search that ends at its first violation, whose user waits for a shallow one.
-const FAIL_FAST_BUDGET: usize = 32;
+const LOST_VIOLATION: &str = "the model is nondeterministic: a second search did not reach the violation that the first had found";
 
 /// The result of a search with the lookahead.
 pub enum Attempt {
@@ -30,66 +29,67 @@ pub fn attempt(
     setting: &SearchContext<'_>,
     speculation: &Speculation,
 ) -> Attempt {
-    let mode = speculation.mode();
-    let is_optimistic = mode == LookaheadMode::Optimistic;
-    let may_stop = speculation.may_stop;
-    let may_save_memory = is_optimistic && speculation.is_large(setting.limits.state_limit());
-    if mode == LookaheadMode::Off
-        || setting.compiled.has_liveness()
-        || setting.max_depth.is_some()
-        || may_stop && !may_save_memory
+    if speculation.is_withdrawn() || setting.compiled.has_liveness() || setting.max_depth.is_some()
     {
         return Attempt::Declined;
     }
-    let Some(mut frontier) = model.lookahead(setting.pool, speculation) else {
+    let Some(expander) = model.lookahead() else {
         return Attempt::Declined;
     };
-    if is_optimistic {
-        speculation.begin_optimistically();
+    let search = || search(model, &expander, setting, speculation);
+    let panic = match catch_unwind(AssertUnwindSafe(search)) {
+        Ok(explored) => return Attempt::Finished(Box::new(explored)),
+        Err(panic) if panic.is::<Restart>() => resume_unwind(panic),
+        Err(panic) => panic,
+    };
+    // A breadth-first search may decide a property before it reaches the state in which the predicate panics.
+    let (panic, is_in_predicate) = match panic.downcast::<PredicatePanic>() {
+        Ok(panic) => (panic.0, true),
+        Err(panic) => (panic, false),
+    };
+    if !speculation.withdraw() && !speculation.may_stop {
+        resume_unwind(panic);
     }
-    let budget = if setting.fails_fast {
-        FAIL_FAST_BUDGET
+    let why = "breadth first, to see whether it reaches a failure of the model";
+    setting.observer.notice(&Notice::Restarted(why));
+    if is_in_predicate && speculation.has_begun() {
+        Attempt::Declined
     } else {
-        BUDGET
-    };
-    // The place at which a search stops is defined in breadth-first order, and so are its counts.
-    let is_lost = |explored: &Explored| {
-        may_stop
-            && (speculation.mode() != LookaheadMode::Optimistic
-                || explored.states() + explored.ahead.states > setting.limits.state_limit())
-    };
-    let sweep = RefCell::new(None);
+        Attempt::Panicked(panic)
+    }
+}
+
+fn search<'a>(
+    model: &'a Description<'a>,
+    expander: &'a Expander<'a>,
+    setting: &'a SearchContext<'a>,
+    speculation: &'a Speculation,
+) -> Explored {
     let ends_early = |explored: &mut Explored, frontier: &mut dyn Frontier| {
-        if explored.ahead.has_discarded_graph {
-            let start = || Sweep::new(model.values(setting.pool, Detail::NewStates), setting);
-            let mut sweep = sweep.borrow_mut();
-            let share = (explored.states() + explored.ahead.states) / budget;
-            model.states.pause(true);
-            let is_safe = sweep.get_or_insert_with(start).is_safe_up_to(share);
-            model.states.pause(false);
-            if !is_safe {
-                speculation.restart_with_graph();
-            }
-        }
-        is_lost(explored) || (setting.ends_early)(explored, frontier)
+        explored.ahead.needs_second_pass || (setting.ends_early)(explored, frontier)
     };
-    let mut watched = SearchContext {
+    let first_setting = SearchContext {
         ends_early: &ends_early,
         ..*setting
     };
-    if !may_stop {
-        return Attempt::Finished(Box::new(bfs::explore(&mut *frontier, &watched, None)));
+    let mut frontier = Lookahead::new(model, expander, setting, speculation);
+    let first = bfs::explore(&mut frontier, &first_setting, None);
+    if !first.ahead.needs_second_pass || first.stop.is_some() {
+        return first;
     }
-    // The search that follows a violation announces it.
-    watched.on_found = &|_, _| {};
-    let search = || bfs::explore(&mut *frontier, &watched, None);
-    let attempt = match catch_unwind(AssertUnwindSafe(search)) {
-        Ok(explored) if explored.complete && !is_lost(&explored) => {
-            return Attempt::Finished(Box::new(explored));
-        }
-        Err(panic) if !panic.is::<Restart>() => Attempt::Panicked(panic),
-        _ => Attempt::Declined,
+    drop(first);
+    let has_violation = frontier.is_violated();
+    let why = if has_violation {
+        "breadth first, for the shortest path to a violation"
+    } else {
+        "breadth first, because its deep states are too large or too slow"
     };
-    speculation.withdraw();
-    attempt
+    setting.observer.notice(&Notice::Restarted(why));
+    frontier = Lookahead::new(model, expander, setting, speculation);
+    frontier.is_second_pass = true;
+    let second = bfs::explore(&mut frontier, setting, None);
+    if has_violation && second.complete && !frontier.has_counterexample() {
+        resume_unwind(Box::new(LOST_VIOLATION));
+    }
+    second
 }

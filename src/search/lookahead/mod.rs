@@ -4,10 +4,10 @@
 //! Depth first, a state is expanded while it is still in the CPU cache, and few states are in memory at a time. The
 //! breadth-first search still numbers the states, so depths and counterexamples are the same as with any other
 //! frontier. When it reaches an unexpanded state, that state is expanded on demand, followed by a bounded number of
-//! depth-first expansions. One round of expansions on all threads is a *turn*.
+//! depth-first expansions.
 //!
-//! A pass needs no graph. In [two modes](LookaheadMode) the lookahead discards it, and finishes the search alone while
-//! the breadth-first search waits. A violation then restarts the search.
+//! A pass needs the graph only for its depth and its examples. If the caller can do without them, the lookahead discards
+//! a large graph, and finishes the search alone. A violation then takes a second pass, which the observer is told of.
 
 mod attempt;
 mod graph;
@@ -25,25 +25,30 @@ use std::iter::Flatten;
 use std::sync::Mutex;
 use std::vec;
 
+use super::bfs::SearchContext;
 use super::fairness::Instance;
-use super::frontier::{Frontier, LookaheadResults, StateSpace, Steps};
+use super::frontier::{Detail, Frontier, LookaheadResults, Steps};
 use super::limits::{Clock, Stop};
+use super::model::Description;
 use super::numbers::NONE;
 use super::pool::ThreadPool;
-use super::properties::CompiledProperties;
 use super::visited::Visited;
 pub use attempt::{Attempt, attempt};
 use graph::Graph;
-use leaves::{Leaf, Leaves, Stack};
+use leaves::{AnyState, Leaf, Leaves};
 use nodes::Nodes;
 use recorder::Recorder;
-pub use speculation::{LookaheadMode, Speculation};
+pub use speculation::{MAX_GRAPH_STATES, Speculation};
+use sweep::Sweep;
+pub use turn::Expander;
 use turn::Turn;
 use watchdog::Watchdog;
 
 /// The number of speculative depth-first expansions allowed for each state that the breadth-first search needs. It
 /// bounds the factor by which the lookahead delays a shallow state.
 const BUDGET: usize = 256;
+/// Replaces [`BUDGET`] in a search that ends at its first violation, whose user waits for a shallow one.
+const FAIL_FAST_BUDGET: usize = 32;
 /// The minimum number of states for each leaf at which a graph is discarded. With more leaves, as in most unbounded
 /// models, those outweigh the graph.
 const STATES_PER_LEAF: usize = 8;
@@ -52,19 +57,21 @@ const TURN: usize = 4096;
 /// The maximum number of states in a batch of the breadth-first search.
 const BATCH: usize = 1024;
 
-pub(crate) struct Lookahead<'a, M: StateSpace> {
-    space: M,
-    compiled: &'a CompiledProperties,
-    pool: ThreadPool,
+struct Lookahead<'a> {
+    model: &'a Description<'a>,
+    expander: &'a Expander<'a>,
+    setting: &'a SearchContext<'a>,
     speculation: &'a Speculation,
     watchdog: Option<Watchdog>,
     nodes: Nodes,
     graph: Graph,
-    /// Whether the graph has the transitions, and not only counts.
-    is_recording: bool,
+    /// The breadth-first share of the search, once the graph has only counts and no transitions.
+    sweep: Option<Sweep<'a>>,
+    /// Whether the search keeps its graph, and does not look ahead before it has a counterexample.
+    is_second_pass: bool,
     /// Whether the search is about to end, so that speculative expansions would be wasted.
     is_ending: bool,
-    leaves: Leaves<M::State>,
+    leaves: Leaves,
     recorders: Vec<Recorder>,
     layer: Flatten<vec::IntoIter<Vec<u32>>>,
     /// The next layer in batches, whose small allocations fit into the memory that the visited set frees.
@@ -75,26 +82,28 @@ pub(crate) struct Lookahead<'a, M: StateSpace> {
     open: u64,
 }
 
-impl<'a, M: StateSpace> Lookahead<'a, M> {
-    pub(crate) fn new(
-        space: M,
-        compiled: &'a CompiledProperties,
-        pool: ThreadPool,
+impl<'a> Lookahead<'a> {
+    fn new(
+        model: &'a Description<'a>,
+        expander: &'a Expander<'a>,
+        setting: &'a SearchContext<'a>,
         speculation: &'a Speculation,
     ) -> Self {
+        let compiled = setting.compiled;
         let recorder = |_| Recorder::new(compiled.kinds);
         Lookahead {
-            space,
-            compiled,
-            pool,
+            model,
+            expander,
+            setting,
             speculation,
             watchdog: None,
             nodes: Nodes::default(),
             graph: Graph::default(),
-            is_recording: true,
+            sweep: None,
+            is_second_pass: false,
             is_ending: false,
-            leaves: Leaves::new(),
-            recorders: (0..pool.threads()).map(recorder).collect(),
+            leaves: Leaves::default(),
+            recorders: (0..setting.pool.threads()).map(recorder).collect(),
             layer: Vec::new().into_iter().flatten(),
             next: Vec::new(),
             new: Vec::new(),
@@ -102,56 +111,81 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         }
     }
 
-    /// Returns the number of speculative expansions allowed for each state that the breadth-first search needs. It is
-    /// zero for a small graph, after a violation, once every property is decided, and once half of the time or memory
-    /// limit is used.
-    fn budget(&self, clock: &Clock<'_>) -> usize {
-        let is_early = self.speculation.is_early;
-        let is_decided = self.open == 0 && !self.compiled.claims.is_empty();
-        if self.graph.len() <= self.speculation.breadth_first_states()
-            || is_decided
-            || self.is_ending
-            || self.is_violated()
-            || clock.is_half_spent()
-        {
-            return 0;
+    /// Returns the number of speculative expansions for each breadth-first one.
+    fn budget(&self) -> usize {
+        if self.speculation.is_early {
+            BUDGET / 32
+        } else if self.setting.fails_fast {
+            FAIL_FAST_BUDGET
+        } else {
+            BUDGET
         }
-        if is_early { BUDGET / 32 } else { BUDGET }
+    }
+
+    /// Returns whether a search with a graph expands more states than the breadth-first search needs.
+    fn looks_ahead(&self) -> bool {
+        let states = self.graph.len();
+        let is_decided =
+            self.open & !self.graph.settled() == 0 && !self.setting.compiled.claims.is_empty();
+        let awaits_path = self.is_violated() || self.is_second_pass && !self.has_counterexample();
+        states > self.speculation.breadth_first_states()
+            && states < self.setting.limits.state_limit()
+            && !is_decided
+            && !awaits_path
+            && !self.is_ending
+            && !self.has_run_away()
+            && !self.setting.clock.is_half_spent()
+    }
+
+    /// Returns whether a violation is known that the breadth-first search has not reached.
+    fn is_violated(&self) -> bool {
+        self.graph.settled() & self.setting.compiled.invariants & self.open != 0
+            || self.sweep.as_ref().is_some_and(|sweep| sweep.is_violated)
+    }
+
+    /// Returns whether the breadth-first search has reached a violation.
+    fn has_counterexample(&self) -> bool {
+        self.setting.compiled.invariants & !self.open != 0
+    }
+
+    fn has_run_away(&self) -> bool {
+        self.watchdog.as_ref().is_some_and(Watchdog::has_fired)
+    }
+
+    fn needs_second_pass(&self) -> bool {
+        self.sweep.is_some() && (self.is_violated() || self.has_run_away())
     }
 
     /// Expands `roots`, and then up to `budget` states depth first. Returns any limit that was reached.
-    fn explore(
-        &mut self,
-        roots: Stack<M::State>,
-        budget: usize,
-        clock: &Clock<'_>,
-    ) -> Option<Stop> {
+    fn explore(&mut self, roots: Vec<Leaf<AnyState>>, budget: usize) -> Option<Stop> {
+        let SearchContext { clock, pool, .. } = *self.setting;
         if budget > 0 {
             self.speculation.begin();
         }
-        let is_watched = budget > 0 && self.speculation.mode() == LookaheadMode::Optimistic;
+        let is_watched = budget > 0 && self.speculation.may_stop;
         if is_watched {
             let start = || Watchdog::new(self.graph.len(), clock.elapsed());
             let watchdog = self.watchdog.get_or_insert_with(start);
             watchdog.begin_turn(self.graph.len(), clock.elapsed());
         }
         let turn = Turn {
-            space: self.space,
-            speculation: self.speculation,
             clock,
             nodes: &self.nodes,
             leaves: Mutex::new(&mut self.leaves),
             budget: (budget as isize).into(),
-            invariants: self.compiled.invariants,
+            invariants: self.setting.compiled.invariants,
             open: self.open,
             watchdog: self.watchdog.as_ref().filter(|_| is_watched),
         };
         // A few expansions are not worth distributing among threads.
-        let is_few = roots.len() + budget < 8 * self.pool.threads();
-        let pool = if is_few { ThreadPool::ALONE } else { self.pool };
+        let is_few = roots.len() + budget < 8 * pool.threads();
+        let pool = if is_few { ThreadPool::ALONE } else { pool };
         let recorders = &mut self.recorders[..pool.threads()];
+        let expander = self.expander;
         let results = pool.in_runs(recorders, roots.into_iter(), |recorder, roots| {
-            turn.run(roots, recorder)
+            recorder.max_depth = 0;
+            let stack = expander.0.descend(&turn, roots, recorder);
+            (stack, recorder.stop.take())
         });
         let leaves = if budget == 0 {
             &mut self.leaves.shallow
@@ -164,7 +198,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
             if leaves.try_reserve(stack.len()).is_err() {
                 return Some(Stop::Memory);
             }
-            leaves.extend(stack);
+            leaves.extend(stack.into_iter().map(|leaf| (leaf.node, leaf)));
             first_stop = first_stop.or(stop);
         }
         first_stop
@@ -176,78 +210,62 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         Steps { stop, ..steps }
     }
 
-    /// Discards the graph, if the mode allows that at its size.
-    fn discard_unneeded_graph(&mut self) {
-        let is_unneeded = match self.speculation.mode() {
-            LookaheadMode::DepthFirst => true,
-            LookaheadMode::Optimistic => {
-                let has_few_leaves = self.leaves.len() <= self.graph.len() / STATES_PER_LEAF
-                    || self.speculation.is_early;
-                self.speculation.is_large(self.graph.len())
-                    && has_few_leaves
-                    && !self.leaves.is_empty()
-            }
-            LookaheadMode::Recording | LookaheadMode::Off => false,
-        };
-        if is_unneeded && self.is_recording {
-            self.is_recording = false;
-            self.graph.discard_rows();
-            self.nodes.forget_ids();
-            for recorder in &mut self.recorders {
-                recorder.keeps_rows = false;
-            }
+    /// Returns whether the graph is large, and the search expects to pass without it.
+    fn has_unneeded_graph(&self) -> bool {
+        let has_few_leaves =
+            self.leaves.len() <= self.graph.len() / STATES_PER_LEAF || self.speculation.is_early;
+        self.sweep.is_none()
+            && self.speculation.may_discard_graph(self.graph.len())
+            && has_few_leaves
+            && !self.leaves.is_empty()
+            && !self.has_counterexample()
+            && self.looks_ahead()
+    }
+
+    fn discard_graph(&mut self) {
+        self.graph.discard_rows();
+        self.nodes.forget_ids();
+        for recorder in &mut self.recorders {
+            recorder.keeps_rows = false;
         }
+        let states = self.model.values(self.setting.pool, Detail::NewStates);
+        self.model.states.pause(true);
+        self.sweep = Some(Sweep::new(states, self.setting));
+        self.model.states.pause(false);
     }
 
     /// Runs one turn without a graph. The states that the breadth-first search waits for are reported as expanded only
     /// after the last turn.
-    fn descend(&mut self, clock: &Clock<'_>) -> Steps {
-        let stop = self.explore(Vec::new(), self.pool.threads() * TURN, clock);
+    fn expand_without_graph(&mut self) -> Steps {
+        let stop = self.explore(Vec::new(), self.setting.pool.threads() * TURN);
         let mut steps = self.adopt(stop);
-        if self.is_violated() || self.speculation.mode() == LookaheadMode::Recording {
-            self.speculation.restart_with_graph();
+        let share = self.graph.len() / self.budget();
+        if let (Some(sweep), None) = (&mut self.sweep, steps.stop) {
+            self.model.states.pause(true);
+            steps.stop = sweep.advance(share).err();
+            self.model.states.pause(false);
         }
-        if self.leaves.is_empty() && steps.stop.is_none() {
+        if self.leaves.is_empty() && steps.stop.is_none() && !self.needs_second_pass() {
             steps.counts = self.layer.by_ref().map(|_| 0).collect();
         }
         steps
     }
-
-    /// Returns whether the lookahead found a violation that the breadth-first search has not reached yet.
-    fn is_violated(&self) -> bool {
-        self.graph.settled() & self.compiled.invariants & self.open != 0
-    }
 }
 
-impl<M: StateSpace> Frontier for Lookahead<'_, M> {
+impl Frontier for Lookahead<'_> {
     fn begin(&mut self) -> Steps {
         let recorder = &mut self.recorders[0];
-        let mut initial = Vec::new();
-        for state in self.space.initial() {
-            let fingerprint = self.space.transient_fingerprint(&state);
-            if recorder.push(fingerprint) {
-                initial.push((state, fingerprint));
-            }
-        }
+        let mut initial = self.expander.0.initial_leaves(self.open);
+        initial.retain(|leaf| recorder.push(leaf.fingerprint));
         // The audit counts only the calls of expansions.
         recorder.calls = 0;
-        let mut new = Vec::new();
-        recorder.look_up(&self.nodes, &mut new);
-        for ((state, fingerprint), node) in initial
-            .into_iter()
-            .zip(new)
-            .filter(|(_, node)| *node != NONE)
-        {
-            let settles = self.space.evaluate(&state, self.open) ^ self.compiled.invariants;
-            self.leaves.shallow.insert(
-                node,
-                Leaf {
-                    state,
-                    fingerprint,
-                    settles,
-                    depth: 0,
-                },
-            );
+        recorder.look_up(&self.nodes);
+        for (mut leaf, node) in initial.into_iter().zip(recorder.new.drain(..)) {
+            if node != NONE {
+                leaf.node = node;
+                leaf.settles ^= self.setting.compiled.invariants;
+                self.leaves.shallow.insert(node, leaf);
+            }
         }
         let mut steps = self.adopt(None);
         let targets = &mut self.recorders[0].targets;
@@ -264,12 +282,16 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
     }
 
     fn expand(&mut self, _: &Visited, clock: &Clock<'_>) -> Vec<Steps> {
-        self.discard_unneeded_graph();
-        if !self.is_recording {
-            return vec![self.descend(clock)];
+        if self.has_unneeded_graph() {
+            self.discard_graph();
         }
-        let (budget, mut roots, mut states) = (self.budget(clock), Vec::new(), Vec::new());
-        let max_roots = self.pool.threads() * TURN / budget.max(16);
+        if self.sweep.is_some() {
+            return vec![self.expand_without_graph()];
+        }
+        let budget = if self.looks_ahead() { self.budget() } else { 0 };
+        let max_roots = self.setting.pool.threads() * TURN / budget.max(16);
+        let mut roots = Vec::new();
+        let mut states = Vec::new();
         while roots.len() < max_roots
             && states.len() < BATCH
             && let Some(node) = self.layer.next()
@@ -281,10 +303,10 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
         let budget = budget * roots.len();
         let mut stop = None;
         if !roots.is_empty() {
-            stop = self.explore(roots, 0, clock);
+            stop = self.explore(roots, 0);
         }
         if budget > 0 && stop.is_none() {
-            stop = self.explore(Vec::new(), budget, clock);
+            stop = self.explore(Vec::new(), budget);
         }
         let mut steps = self.adopt(stop.or_else(|| clock.stop()));
         if self.leaves.is_empty() {
@@ -297,14 +319,10 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
         vec![steps]
     }
 
-    fn keep(&mut self, _: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {
-        // In the other modes, a predicate stays open for as long as the breadth-first search could panic in it.
-        self.open = if self.speculation.mode() == LookaheadMode::DepthFirst {
-            open & !self.graph.settled()
-        } else {
-            open
-        };
-        let mut bits = vec![self.compiled.invariants; self.new.len()];
+    fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {
+        // The state limit leaves the last states without an id.
+        self.new.truncate(fresh[0].len());
+        let mut bits = vec![self.setting.compiled.invariants; self.new.len()];
         // Most rows need not be read: in a complete graph, often no state decides an open property.
         if !self.leaves.is_empty() || self.graph.settled() & open != 0 {
             let mut expanded = self.new.clone();
@@ -321,10 +339,8 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
     }
 
     fn narrow(&mut self, open: u64) {
-        let violated = (self.graph.settled() | !open) & self.compiled.invariants;
-        if violated != 0 && self.speculation.mode() == LookaheadMode::Optimistic {
-            self.speculation.keep_graph();
-        }
+        // A predicate stays open for as long as the breadth-first search could panic in it.
+        self.open = open;
     }
 
     fn end_lookahead(&mut self) {
@@ -332,24 +348,14 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
     }
 
     fn ahead(&self) -> LookaheadResults {
-        let mut ahead = LookaheadResults {
+        let examples = self.graph.settled() & !self.setting.compiled.invariants;
+        LookaheadResults {
+            is_used: true,
             states: self.graph.ahead(),
-            is_recording: self.is_recording,
-            ..LookaheadResults::default()
-        };
-        if !self.is_recording {
-            ahead.reached = self.graph.settled();
-            ahead.has_discarded_graph = self.speculation.mode() == LookaheadMode::Optimistic;
+            unexpanded: self.leaves.len(),
+            reached: if self.sweep.is_some() { examples } else { 0 },
+            needs_second_pass: self.needs_second_pass(),
         }
-        if self.speculation.mode() == LookaheadMode::DepthFirst {
-            ahead.depth = self
-                .recorders
-                .iter()
-                .map(|it| it.depth as usize)
-                .max()
-                .unwrap_or(0);
-        }
-        ahead
     }
 
     fn instances(&mut self) -> Vec<Option<Instance>> {

@@ -1,8 +1,9 @@
 //! The concurrent visited set of the depth-first lookahead.
 //!
-//! A fingerprint's high bits select a page, and its low bits the slot at which linear probing within that page starts.
+//! A fingerprint's high bits select a page, and its low bits the bucket at which probing within that page starts.
 //! Pages are in the order of their fingerprints, so the table grows page by page and never exists twice.
 
+use std::hint::select_unpredictable;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
@@ -11,8 +12,13 @@ use std::thread;
 use super::pages::new_page;
 use crate::numbers::{NONE, prefetch};
 
-/// The number of slots in a page. mimalloc adds to a large request, so a power of two would get the next size class.
-const SLOTS: usize = 63 * 64;
+/// The number of slots in a bucket, which fills one cache line.
+const WAYS: usize = 8;
+/// The number of buckets in a page. mimalloc adds to a large request, so a power of two would get the next size class.
+const BUCKETS: usize = 63 * 8;
+const SLOTS: usize = BUCKETS * WAYS;
+/// The number of pages up to which the table doubles, which saves time. Later it grows by a quarter, which saves memory.
+const DOUBLING_PAGES: usize = (16 << 20) / (SLOTS * size_of::<u64>());
 /// The maximum average number of fingerprints in a page. A full page would exceed it by 10 standard deviations.
 const MAX_LOAD: usize = SLOTS * 85 / 100;
 /// The number of node ids that a thread reserves at once.
@@ -33,8 +39,10 @@ struct Table {
 }
 
 struct Page {
-    /// Zero marks a free slot.
-    fingerprints: Box<[AtomicU64; SLOTS]>,
+    /// The buckets: fingerprints, followed by zeros in the free slots.
+    slots: Box<[AtomicU64; SLOTS + WAYS]>,
+    /// The first slot that starts a cache line. Aligned allocations would fragment the heap.
+    first: usize,
     /// The node id of each slot plus one, or zero until the inserting thread has stored it.
     ids: Option<Box<[AtomicU32; SLOTS]>>,
 }
@@ -91,43 +99,68 @@ fn page_index(fingerprint: u64, pages: usize) -> usize {
     ((u128::from(fingerprint) * pages as u128) >> 64) as usize
 }
 
-/// Returns the slot at which the probe for a fingerprint starts.
+/// Returns the bucket at which the probe for a fingerprint starts.
 #[inline]
 fn home(fingerprint: u64) -> usize {
-    ((u64::from(fingerprint as u32) * SLOTS as u64) >> 32) as usize
+    ((u64::from(fingerprint as u32) * BUCKETS as u64) >> 32) as usize
+}
+
+#[inline]
+fn next_bucket(bucket: usize) -> usize {
+    if bucket + 1 == BUCKETS { 0 } else { bucket + 1 }
 }
 
 impl Page {
+    fn new(has_ids: bool) -> Self {
+        let slots: Box<[AtomicU64; SLOTS + WAYS]> = new_page();
+        Page {
+            first: (slots.as_ptr().addr() / size_of::<u64>()).wrapping_neg() % WAYS,
+            slots,
+            ids: has_ids.then(new_page),
+        }
+    }
+
+    #[inline]
+    fn buckets(&self) -> &[[AtomicU64; WAYS]] {
+        self.slots[self.first % WAYS..][..SLOTS].as_chunks().0
+    }
+
     /// Loads the cache lines that most probes for this fingerprint read.
     #[inline]
     fn touch(&self, fingerprint: u64) -> u32 {
         let home = home(fingerprint);
-        let load =
-            |slot: usize| self.fingerprints[slot.min(SLOTS - 1)].load(Ordering::Relaxed) as u32;
+        let load = |bucket: usize| self.buckets()[bucket][0].load(Ordering::Relaxed) as u32;
         let ids = self.ids.as_ref();
-        load(home) ^ load(home + 7) ^ ids.map_or(0, |ids| ids[home].load(Ordering::Relaxed))
+        let id = ids.map_or(0, |ids| ids[home * WAYS].load(Ordering::Relaxed));
+        load(home) ^ load(next_bucket(home)) ^ id
     }
 
     /// Returns the node id of a nonzero fingerprint, after inserting it with the id `unused` if it is absent.
     #[inline]
     fn get_or_insert(&self, fingerprint: u64, unused: u32) -> u32 {
-        for start in [home(fingerprint), 0] {
-            for (position, slot) in (start..).zip(&self.fingerprints[start..]) {
-                let mut other = slot.load(Ordering::Relaxed);
-                if other == 0 {
-                    let order = Ordering::Relaxed;
-                    let Err(winner) = slot.compare_exchange(0, fingerprint, order, order) else {
-                        self.set_id(position, unused);
-                        return unused;
-                    };
-                    other = winner;
-                }
-                if other == fingerprint {
-                    return self.id(position);
-                }
+        let mut bucket = home(fingerprint);
+        // Fingerprints are uniform, so no page is full.
+        loop {
+            let slots = &self.buckets()[bucket];
+            // A branch for each slot would often be mispredicted.
+            let mut way = WAYS;
+            for (index, slot) in slots.iter().enumerate().rev() {
+                let other = slot.load(Ordering::Relaxed);
+                way = select_unpredictable((other == 0) | (other == fingerprint), index, way);
+            }
+            let Some(slot) = slots.get(way) else {
+                bucket = next_bucket(bucket);
+                continue;
+            };
+            if slot.load(Ordering::Relaxed) == fingerprint {
+                return self.id(bucket * WAYS + way);
+            }
+            let order = Ordering::Relaxed;
+            if slot.compare_exchange(0, fingerprint, order, order).is_ok() {
+                self.set_id(bucket * WAYS + way, unused);
+                return unused;
             }
         }
-        unreachable!("fingerprints are uniform, so no page is full")
     }
 
     #[inline]
@@ -159,7 +192,8 @@ impl Table {
         self.end = end.expect("a search in memory has fewer than 2^32 states");
         let min_pages = (self.end as usize).div_ceil(MAX_LOAD);
         if self.pages.len() < min_pages {
-            self.grow(min_pages + min_pages / 4);
+            let doubled = DOUBLING_PAGES.min(2 * min_pages);
+            self.grow(doubled.max(min_pages + min_pages / 4));
         }
         first..self.end
     }
@@ -168,47 +202,37 @@ impl Table {
     fn grow(&mut self, len: usize) {
         let old_pages = std::mem::take(&mut self.pages);
         let old_len = old_pages.len();
-        let empty = || Page {
-            fingerprints: new_page(),
-            ids: (!self.omits_ids).then(new_page),
-        };
-        // A branch on whether a slot is free would often be mispredicted, so bit sets find free and used slots.
-        let mut used = vec![[0_u64; SLOTS / 64]; len];
+        let has_ids = !self.omits_ids;
+        let empty = || Page::new(has_ids);
+        let mut lengths = vec![[0_u8; BUCKETS]; len];
+        let mut entries = vec![(0, 0); SLOTS];
         for (index, old) in old_pages.into_iter().enumerate() {
             // Each new page is allocated as late as possible, so that it takes the place of an old one.
             let needed = ((index as u64 + 1) * len as u64).div_ceil(old_len as u64);
             self.pages.resize_with(needed as usize, empty);
-            for first in (0..SLOTS).step_by(64) {
-                let load = |slot: usize| old.fingerprints[slot].load(Ordering::Relaxed);
-                let bits = (0..64).map(|bit| u64::from(load(first + bit) != 0) << bit);
-                let mut remaining: u64 = bits.sum();
-                while remaining != 0 {
-                    let source = first + remaining.trailing_zeros() as usize;
-                    remaining &= remaining - 1;
-                    let fingerprint = load(source);
-                    let target = page_index(fingerprint, len);
-                    let slot = take_free_slot(&mut used[target], home(fingerprint));
-                    let page = &self.pages[target];
-                    page.fingerprints[slot].store(fingerprint, Ordering::Relaxed);
-                    page.set_id(slot, old.id(source));
+            // A branch on whether a slot is free would often be mispredicted, so the used ones are gathered first.
+            let mut count = 0;
+            for (source, slot) in old.buckets().as_flattened().iter().enumerate() {
+                let fingerprint = slot.load(Ordering::Relaxed);
+                entries[count] = (source, fingerprint);
+                count += usize::from(fingerprint != 0);
+            }
+            for &(source, fingerprint) in &entries[..count] {
+                let target = page_index(fingerprint, len);
+                let lengths = &mut lengths[target];
+                let mut bucket = home(fingerprint);
+                while usize::from(lengths[bucket]) >= WAYS {
+                    bucket = next_bucket(bucket);
                 }
+                let way = usize::from(lengths[bucket]);
+                lengths[bucket] += 1;
+                let page = &self.pages[target];
+                page.buckets()[bucket][way].store(fingerprint, Ordering::Relaxed);
+                page.set_id(bucket * WAYS + way, old.id(source));
             }
         }
         self.pages.resize_with(len, empty);
     }
-}
-
-/// Adds the first free slot from `start` on to the set of a page's used slots, and returns it.
-#[inline]
-fn take_free_slot(used: &mut [u64; SLOTS / 64], start: usize) -> usize {
-    let mut word = start / 64;
-    let mut free = !used[word] & u64::MAX << (start % 64);
-    while free == 0 {
-        word = (word + 1) % used.len();
-        free = !used[word];
-    }
-    used[word] |= free & free.wrapping_neg();
-    word * 64 + free.trailing_zeros() as usize
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::ops::Range;
 use super::nodes::Nodes;
 use super::pages::new_page;
 use super::row;
+use crate::limits::Stop;
 use crate::numbers::NONE;
 
 /// The number of slots in a thread's cache of recent successors. Most transitions lead to a recently reached state.
@@ -23,8 +24,12 @@ pub(super) struct Recorder {
     pub(super) settled: u64,
     pub(super) tally: Vec<u64>,
     pub(super) cut: u64,
-    /// The greatest depth of an expanded state.
-    pub(super) depth: u32,
+    /// The limit that has ended this thread's turn.
+    pub(super) stop: Option<Stop>,
+    /// The value of `expanded` at which the limits are checked next.
+    pub(super) next_check: usize,
+    /// The greatest depth that the watchdog has seen in this turn.
+    pub(super) max_depth: u32,
     /// The number of states that this thread has expanded. With `calls`, it selects the states to check for
     /// determinism.
     pub(super) expanded: usize,
@@ -35,6 +40,8 @@ pub(super) struct Recorder {
     /// The batch's successors that missed the cache of recent successors, and their indices in `targets`.
     fingerprints: Vec<u64>,
     unknown: Vec<usize>,
+    /// The result of [`Recorder::end_batch`] for each of them: the node id of a new state, or else [`NONE`].
+    pub(super) new: Vec<u32>,
     reserved: Range<u32>,
     recent: Recent,
 }
@@ -69,7 +76,7 @@ impl Recorder {
     }
 
     /// Adds a successor to the batch. Returns whether it may be new, and so awaits [`Recorder::look_up`].
-    #[inline]
+    #[inline(always)]
     pub(super) fn push(&mut self, fingerprint: u64) -> bool {
         self.calls += 1;
         let recent = &mut self.recent.fingerprints[slot(fingerprint)];
@@ -89,10 +96,18 @@ impl Recorder {
         is_unknown
     }
 
+    /// Adds a transition from `node` to itself to the batch.
+    #[inline]
+    pub(super) fn push_self_loop(&mut self, node: u32) {
+        self.calls += 1;
+        if self.keeps_rows {
+            self.targets.push(node);
+        }
+    }
+
     /// Ends the expansion of `node`: the fingerprints pushed since the last call become its successors.
     #[inline]
-    pub(super) fn end_state(&mut self, node: u32, settles: u64, depth: u32) {
-        self.depth = self.depth.max(depth);
+    pub(super) fn end_state(&mut self, node: u32, settles: u64) {
         self.expanded += 1;
         self.calls += 1;
         if self.keeps_rows {
@@ -100,10 +115,8 @@ impl Recorder {
         }
     }
 
-    /// Looks up or inserts the successors that may be new. Writes to `new` the node id of each new one, and [`NONE`] for
-    /// each known one.
-    pub(super) fn look_up(&mut self, nodes: &Nodes, new: &mut Vec<u32>) {
-        new.clear();
+    /// Looks up or inserts the successors that may be new, and appends the results to `new`.
+    pub(super) fn look_up(&mut self, nodes: &Nodes) {
         let fingerprints = &self.fingerprints;
         nodes.insert_all(fingerprints, &mut self.reserved, |index, node, is_new| {
             if self.keeps_rows {
@@ -112,14 +125,15 @@ impl Recorder {
                 self.targets[self.unknown[index]] = node;
             }
             self.found += usize::from(is_new);
-            new.push(if is_new { node } else { NONE });
+            self.new.push(if is_new { node } else { NONE });
         });
         self.fingerprints.clear();
         self.unknown.clear();
     }
 
-    /// Encodes the adjacency lists of the batch's states, after their successors were looked up, and clears the batch.
-    pub(super) fn end_batch(&mut self) {
+    /// Looks up the batch's successors, encodes the adjacency lists of its states, and clears it.
+    pub(super) fn end_batch(&mut self, nodes: &Nodes) {
+        self.look_up(nodes);
         let mut start = 0;
         for (node, settles, end) in self.states.drain(..) {
             let before = self.bytes.len();

@@ -3,14 +3,19 @@
 //! In a huge space, the lookahead may never return to a shallow violation. The sweep visits the shallowest states
 //! beside it. Whole layers would outweigh the visited set, so it recomputes their states as a search on disk does.
 
+use std::panic::resume_unwind;
+
 use crate::bfs::{Explored, SearchContext};
 use crate::disk::{Reloading, Tree};
 use crate::frontier::{NO_POSITION, Steps};
+use crate::limits::Stop;
 
 /// The number of states that each thread recomputes at once.
 const BATCH: usize = 64;
 /// The memory limit from which the size of a cached layer is derived.
 const MEMORY: usize = 256 << 20;
+
+const LOST_STEP: &str = "the model is nondeterministic: a step cannot be taken a second time";
 
 pub(super) struct Sweep<'a> {
     states: Box<dyn Reloading + 'a>,
@@ -21,7 +26,8 @@ pub(super) struct Sweep<'a> {
     positions: Vec<u8>,
     /// The id of the first state after the current layer.
     layer_end: usize,
-    is_violated: bool,
+    /// Whether a visited state violates an invariant.
+    pub(super) is_violated: bool,
 }
 
 impl<'a> Sweep<'a> {
@@ -40,9 +46,8 @@ impl<'a> Sweep<'a> {
         sweep
     }
 
-    /// Expands at least the first `count` states. Returns false if a successor violates an invariant, or if a state
-    /// cannot be recomputed.
-    pub(super) fn is_safe_up_to(&mut self, count: usize) -> bool {
+    /// Expands at least the first `count` states, unless a successor violates an invariant.
+    pub(super) fn advance(&mut self, count: usize) -> Result<(), Stop> {
         while !self.is_violated && self.expanded() < count.min(self.explored.states()) {
             let first = self.expanded();
             if first == self.layer_end {
@@ -58,18 +63,18 @@ impl<'a> Sweep<'a> {
                 positions: &self.positions,
             };
             if self.states.load(first as u32..end as u32, &tree).is_none() {
-                return false;
+                resume_unwind(Box::new(LOST_STEP));
             }
             while self.expanded() < end {
                 let frontier = self.states.frontier();
                 let mut block = frontier.expand(&self.explored.visited, self.setting.clock);
-                if block.iter().any(|steps| steps.stop.is_some()) {
-                    return false;
+                if let Some(stop) = block.iter().find_map(|steps| steps.stop) {
+                    return Err(stop);
                 }
                 self.visit(&mut block);
             }
         }
-        !self.is_violated
+        Ok(())
     }
 
     fn expanded(&self) -> usize {

@@ -1,164 +1,228 @@
-//! One round (*turn*) of parallel depth-first expansions, between two batches of the breadth-first search.
+//! The depth-first loop, which is the only part of the lookahead that is compiled for each model. One round of it on all
+//! threads is a *turn*.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::any::Any;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use super::Speculation;
-use super::leaves::{Leaf, Leaves, Stack};
+use super::leaves::{AnyState, Leaf, Leaves};
 use super::nodes::Nodes;
 use super::recorder::Recorder;
 use super::watchdog::Watchdog;
 use crate::audit;
 use crate::defects::{Defect, has};
 use crate::frontier::StateSpace;
-use crate::limits::{Clock, Stop};
+use crate::limits::Clock;
 use crate::numbers::NONE;
 
 /// The number of successors that are looked up together, so that their cache misses overlap. Large states come in
 /// smaller batches, which stay in the first-level cache with their heap memory.
 const fn batch<S>() -> usize {
-    if size_of::<S>() > 128 { 4 } else { 12 }
+    match size_of::<S>() {
+        ..=48 => 24,
+        49..=128 => 12,
+        _ => 4,
+    }
 }
 
 /// The number of state expansions between two checks of the run's limits and of the shared expansion budget.
 const STRIDE: usize = 32;
 
-/// The data that the threads share during one round of depth-first expansions.
-pub(super) struct Turn<'a, M: StateSpace> {
-    pub(super) space: M,
-    pub(super) speculation: &'a Speculation,
+/// The depth-first loop of one model.
+pub struct Expander<'a>(pub(super) Box<dyn Descend + 'a>);
+
+impl<'a> Expander<'a> {
+    pub(crate) fn new(space: impl StateSpace<State: 'static> + 'a) -> Self {
+        Expander(Box::new(space))
+    }
+}
+
+/// The payload that marks the panic of a predicate.
+pub(super) struct PredicatePanic(pub(super) Box<dyn Any + Send>);
+
+/// The data that the threads share during one turn.
+pub(super) struct Turn<'a> {
     pub(super) clock: &'a Clock<'a>,
     pub(super) nodes: &'a Nodes,
-    pub(super) leaves: Mutex<&'a mut Leaves<M::State>>,
-    /// The number of speculative expansions left in this round. Expanding the roots does not count against it.
+    pub(super) leaves: Mutex<&'a mut Leaves>,
+    /// The number of speculative expansions left in this turn. Expanding the roots does not count against it.
     pub(super) budget: AtomicIsize,
     pub(super) invariants: u64,
     pub(super) open: u64,
-    /// Present only in the speculative turns of an optimistic search, which have no roots.
+    /// Present only in speculative turns, which have no roots.
     pub(super) watchdog: Option<&'a Watchdog>,
 }
 
-impl<M: StateSpace> Turn<'_, M> {
-    /// Expands `roots` on this thread, then continues depth first while the budget lasts. Returns the unexpanded states
-    /// on its stack, and any limit that was reached.
-    pub(super) fn run(
+impl Turn<'_> {
+    /// Takes the next expansions from the budget, and returns their number.
+    fn take_credit(&self) -> usize {
+        let left = self.budget.fetch_sub(STRIDE as isize, Ordering::Relaxed);
+        if left > 0 { STRIDE } else { 0 }
+    }
+
+    fn pop_leaf(&self) -> Option<Leaf<AnyState>> {
+        let mut leaves = self.leaves.lock().unwrap_or_else(PoisonError::into_inner);
+        leaves.pop()
+    }
+
+    /// Returns whether a thread goes on with a state at this depth. If a limit prevents that, notes it in `recorder`.
+    fn may_continue(&self, recorder: &mut Recorder, depth: u32) -> bool {
+        let is_due = recorder.expanded >= recorder.next_check;
+        // A state can double in each step, so a new depth does not wait for the next check.
+        if let Some(watchdog) = self.watchdog
+            && (is_due || depth > recorder.max_depth)
+        {
+            recorder.max_depth = recorder.max_depth.max(depth);
+            if watchdog.is_runaway() {
+                return false;
+            }
+        }
+        if is_due {
+            recorder.next_check = recorder.expanded + STRIDE;
+            recorder.stop = self.clock.stop_growing();
+        }
+        recorder.stop.is_none()
+    }
+}
+
+/// A [`StateSpace`] whose states are type-erased between turns.
+pub(super) trait Descend: Sync {
+    /// Returns the initial states, whose `settles` are still the values of the predicates in `open`.
+    fn initial_leaves(&self, open: u64) -> Vec<Leaf<AnyState>>;
+
+    /// Expands `roots` from the last to the first, and then continues depth first while the budget lasts. Returns the
+    /// states that remain unexpanded.
+    fn descend(
         &self,
-        mut roots: Stack<M::State>,
+        turn: &Turn<'_>,
+        roots: Vec<Leaf<AnyState>>,
         recorder: &mut Recorder,
-    ) -> (Stack<M::State>, Option<Stop>) {
-        let (mut stack, mut actions, mut successors, mut new) =
-            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        let (mut credit, mut checked) = (0, recorder.expanded);
-        let mut max_depth = 0;
+    ) -> Vec<Leaf<AnyState>>;
+}
+
+impl<M: StateSpace<State: 'static>> Descend for M {
+    fn initial_leaves(&self, open: u64) -> Vec<Leaf<AnyState>> {
+        let mut leaves = Vec::new();
+        for state in self.initial() {
+            leaves.push(Leaf {
+                fingerprint: self.transient_fingerprint(&state),
+                settles: self.evaluate(&state, open),
+                node: NONE,
+                depth: 0,
+                state: Box::new(state) as AnyState,
+            });
+        }
+        leaves
+    }
+
+    fn descend(
+        &self,
+        turn: &Turn<'_>,
+        mut roots: Vec<Leaf<AnyState>>,
+        recorder: &mut Recorder,
+    ) -> Vec<Leaf<AnyState>> {
+        let mut stack: Vec<Leaf<M::State>> = Vec::new();
+        let mut successors = Vec::new();
+        let mut actions = Vec::new();
+        let mut credit = 0;
         loop {
             let first = recorder.expanded;
             while successors.len() < batch::<M::State>() && recorder.expanded < first + STRIDE {
-                let source = if roots.is_empty() {
+                let mut next = roots.pop();
+                if next.is_none() {
                     if credit == 0 {
-                        if self.budget.fetch_sub(STRIDE as isize, Ordering::Relaxed) <= 0 {
+                        credit = turn.take_credit();
+                        if credit == 0 {
                             break;
                         }
-                        credit = STRIDE;
+                    }
+                    if stack.is_empty() && successors.is_empty() {
+                        next = turn.pop_leaf();
                     }
                     credit -= 1;
-                    if stack.is_empty() && successors.is_empty() {
-                        let mut leaves = self.leaves.lock().unwrap_or_else(PoisonError::into_inner);
-                        stack.extend(leaves.pop());
-                    }
-                    &mut stack
-                } else {
-                    &mut roots
-                };
+                }
+                if let Some(leaf) = next {
+                    stack.push(leaf.typed());
+                }
                 // A state can be large, so it is expanded and dropped where it is.
-                let Some((node, leaf)) = source.last() else {
+                let Some(leaf) = stack.last() else {
                     break;
                 };
-                self.expand(leaf, recorder, &mut actions, &mut successors);
-                recorder.end_state(*node, leaf.settles, leaf.depth);
-                source.truncate(source.len() - 1);
+                expand(*self, leaf, recorder, &mut actions, &mut successors);
+                recorder.end_state(leaf.node, leaf.settles);
+                stack.truncate(stack.len() - 1);
             }
-            recorder.look_up(self.nodes, &mut new);
-            recorder.end_batch();
-            // Going backwards, a removal moves only a successor that is done.
-            for (index, node) in new.iter().enumerate().rev() {
-                if *node == NONE {
-                    successors.swap_remove(index);
-                } else {
-                    let (id, leaf) = &mut successors[index];
-                    *id = *node;
-                    leaf.settles = self.evaluate(&leaf.state);
-                    recorder.settled |= leaf.settles;
-                }
-            }
+            recorder.end_batch(turn.nodes);
             // The first successor is expanded first, which was measured to be a little faster.
-            stack.extend(successors.drain(..).rev());
-            // A state can double in each step, so a new depth does not wait for the next check.
-            if let Some(watchdog) = self.watchdog
-                && let Some((_, leaf)) = stack.last()
-                && (leaf.depth > max_depth || recorder.expanded >= checked)
-            {
-                max_depth = max_depth.max(leaf.depth);
-                if watchdog.is_runaway(leaf.depth) {
-                    self.speculation.keep_graph();
-                    return (stack, None);
+            while let Some(node) = recorder.new.pop() {
+                let last = successors.len() - 1;
+                if node == NONE {
+                    successors.truncate(last);
+                    continue;
+                }
+                let leaf = &mut successors[last];
+                leaf.node = node;
+                leaf.settles = evaluate(*self, &leaf.state, turn);
+                recorder.settled |= leaf.settles;
+                if let Some(leaf) = successors.pop() {
+                    stack.push(leaf);
                 }
             }
-            if recorder.expanded == first {
-                return (stack, None);
-            }
-            if recorder.expanded >= checked {
-                checked = recorder.expanded + STRIDE;
-                if let Some(stop) = self.clock.stop_growing() {
-                    return (stack, Some(stop));
-                }
+            let depth = stack.last().map_or(0, |leaf| leaf.depth);
+            if recorder.expanded == first || !turn.may_continue(recorder, depth) {
+                break;
             }
         }
+        for leaf in stack {
+            roots.push(leaf.erased());
+        }
+        roots
     }
+}
 
-    /// Computes a state's successors, records them, and appends those that may be new to `successors`.
-    #[inline]
-    fn expand(
-        &self,
-        parent: &Leaf<M::State>,
-        recorder: &mut Recorder,
-        actions: &mut Vec<M::Action>,
-        successors: &mut Stack<M::State>,
-    ) {
-        let repeats = audit::repeats(recorder.calls, recorder.expanded);
-        let before = recorder.calls;
-        recorder.cut += self.space.audited_steps(
-            &parent.state,
-            actions,
-            repeats,
-            #[inline(always)]
-            |kind, next| {
-                if recorder.calls > before + 1 && has(Defect::SkippedSuccessor) {
-                    return;
-                }
-                recorder.tally[usize::from(kind)] += 1;
-                let fingerprint = self.space.transient_fingerprint(&next);
-                if fingerprint == parent.fingerprint {
-                    self.space.compare_with_parent(&parent.state, &next);
-                }
-                if recorder.push(fingerprint) {
-                    let leaf = Leaf {
-                        state: next,
-                        fingerprint,
-                        settles: 0,
-                        depth: parent.depth + 1,
-                    };
-                    successors.push((NONE, leaf));
-                }
-            },
-        );
-    }
+/// Computes a state's successors, records them, and appends those that may be new to `successors`.
+#[inline]
+fn expand<M: StateSpace>(
+    space: M,
+    parent: &Leaf<M::State>,
+    recorder: &mut Recorder,
+    actions: &mut Vec<M::Action>,
+    successors: &mut Vec<Leaf<M::State>>,
+) {
+    let repeats = audit::repeats(recorder.calls, recorder.expanded);
+    let before = recorder.calls;
+    recorder.cut += space.audited_steps(
+        &parent.state,
+        actions,
+        repeats,
+        #[inline(always)]
+        |kind, next| {
+            if has(Defect::SkippedSuccessor) && recorder.calls > before + 1 {
+                return;
+            }
+            recorder.tally[usize::from(kind)] += 1;
+            let fingerprint = space.transient_fingerprint(&next);
+            if fingerprint == parent.fingerprint {
+                space.compare_with_parent(&parent.state, &next);
+                recorder.push_self_loop(parent.node);
+            } else if recorder.push(fingerprint) {
+                successors.push(Leaf {
+                    state: next,
+                    fingerprint,
+                    settles: 0,
+                    node: NONE,
+                    depth: parent.depth + 1,
+                });
+            }
+        },
+    );
+}
 
-    /// Returns the bit mask of the undecided properties that this state decides.
-    fn evaluate(&self, state: &M::State) -> u64 {
-        let bits = catch_unwind(AssertUnwindSafe(|| self.space.evaluate(state, self.open)));
-        // A breadth-first search may decide the property earlier, and never evaluate it in this state.
-        let bits = bits.unwrap_or_else(|panic| self.speculation.fail(panic));
-        (bits ^ self.invariants) & self.open
-    }
+/// Returns the bit mask of the undecided properties that this state decides.
+#[inline]
+fn evaluate<M: StateSpace>(space: M, state: &M::State, turn: &Turn<'_>) -> u64 {
+    let bits = catch_unwind(AssertUnwindSafe(|| space.evaluate(state, turn.open)));
+    let bits = bits.unwrap_or_else(|panic| resume_unwind(Box::new(PredicatePanic(panic))));
+    (bits ^ turn.invariants) & turn.open
 }

@@ -1,16 +1,15 @@
-//! Ends the optimism of a search whose descents run away.
+//! Ends the lookahead of a search that may stop early, if its descents run away.
 //!
 //! Deep states can be far larger and slower than any that a breadth-first search would reach before it stops. These
 //! measurements depend on the machine, but they only select the search, and not its result.
 
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use super::TURN;
 use crate::memory::resident_bytes;
 
-/// The depth from which a descent is taken to be endless.
-const MAX_DEPTH: u32 = 1 << 14;
 /// The factor by which deep states may be slower than shallow ones.
 const MAX_SLOWDOWN: usize = 32;
 /// The time that a turn may lose to other processes.
@@ -28,6 +27,7 @@ pub(super) struct Watchdog {
     deadline: Instant,
     max_bytes: usize,
     next_measurement: Mutex<Instant>,
+    has_fired: AtomicBool,
 }
 
 impl Watchdog {
@@ -40,6 +40,7 @@ impl Watchdog {
             deadline: now,
             max_bytes: 0,
             next_measurement: Mutex::new(now + MEASUREMENT_INTERVAL),
+            has_fired: AtomicBool::new(false),
         }
     }
 
@@ -51,23 +52,28 @@ impl Watchdog {
             .saturating_add(self.initial_bytes + MAX_GROWTH);
     }
 
-    /// Returns whether a descent at this depth has become too long, too slow or too large.
-    pub(super) fn is_runaway(&self, depth: u32) -> bool {
+    /// Returns whether a descent has ever become too slow or too large.
+    pub(super) fn has_fired(&self) -> bool {
+        self.has_fired.load(Ordering::Relaxed)
+    }
+
+    /// Measures the current turn, and returns [`Watchdog::has_fired`].
+    pub(super) fn is_runaway(&self) -> bool {
         let now = Instant::now();
-        if depth >= MAX_DEPTH || now > self.deadline {
-            return true;
+        if now > self.deadline || self.is_too_large(now) {
+            self.has_fired.store(true, Ordering::Relaxed);
         }
+        self.has_fired()
+    }
+
+    fn is_too_large(&self, now: Instant) -> bool {
         let Ok(mut next) = self.next_measurement.try_lock() else {
             return false;
         };
         if now < *next {
             return false;
         }
-        let is_too_large = resident_bytes() > self.max_bytes;
-        // After an excess, the measurement stays due, so that the other threads end too.
-        if !is_too_large {
-            *next = now + MEASUREMENT_INTERVAL;
-        }
-        is_too_large
+        *next = now + MEASUREMENT_INTERVAL;
+        resident_bytes() > self.max_bytes
     }
 }

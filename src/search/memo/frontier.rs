@@ -8,7 +8,6 @@ use super::expanded::{Expanded, Piece};
 use super::worker::{Context, Worker};
 use super::{Inspector, Learner, Machine, Missing, RowLookup};
 use crate::audit;
-use crate::drops::DropGuard;
 use crate::fairness::Instance;
 use crate::fingerprint::Fingerprint;
 use crate::frontier::{Detail, Frontier, PIECE, Steps};
@@ -44,7 +43,7 @@ pub struct Memoized<'a> {
 /// A model's memoization tables, with the adapter that runs the model to fill them on a miss.
 pub(super) struct MemoizedModel<'a> {
     pub(super) machine: Machine,
-    learner: DropGuard<Box<dyn Learner + 'a>>,
+    learner: Box<dyn Learner + 'a>,
     inspector: Box<dyn Inspector + 'a>,
     identifier: &'a Identifier,
     digests: Option<Digests>,
@@ -112,7 +111,7 @@ impl<'a> Memoized<'a> {
         let model = MemoizedModel {
             digests: needs_digests.then(|| Digests::new(identifier.hashing(), width)),
             machine,
-            learner: DropGuard::new(learner),
+            learner,
             inspector,
             identifier,
             opaque: 0,

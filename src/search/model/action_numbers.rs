@@ -15,7 +15,6 @@ use indexmap::IndexMap;
 
 use super::erased::AnyValue;
 use super::{Action, Description, State};
-use crate::drops::GuardedCache;
 use crate::fingerprint::hash;
 use crate::identifier::SHARED;
 use crate::invalid::refuse;
@@ -24,7 +23,7 @@ use crate::invalid::refuse;
 /// take quadratic time.
 const WINDOW: usize = 2048;
 
-type Table = GuardedCache<IndexMap<u64, Action, FixedState>>;
+type Table = IndexMap<u64, Action, FixedState>;
 
 thread_local! {
     /// This thread's copy of each table of action ids, by [`ActionNumbers::id`].
@@ -33,7 +32,7 @@ thread_local! {
 
 pub(super) struct ActionNumbers {
     id: u64,
-    origins: Mutex<GuardedCache<Vec<Origin>>>,
+    origins: Mutex<Vec<Origin>>,
     /// Whether two equal actions have had different `Debug` texts.
     is_unstable: AtomicBool,
 }

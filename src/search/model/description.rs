@@ -14,10 +14,10 @@ use crate::assurance::Comparison;
 use crate::disk::{Reloading, Replayed};
 use crate::fairness::Strength;
 use crate::fingerprint::Hashing;
-use crate::frontier::{Detail, Frontier};
+use crate::frontier::Detail;
 use crate::identifier::{Identifier, Quota};
 use crate::liveness::Liveness;
-use crate::lookahead::{Lookahead, Speculation};
+use crate::lookahead::Expander;
 use crate::memo::Memoized;
 use crate::notes::SharedNotes;
 use crate::pool::ThreadPool;
@@ -70,9 +70,9 @@ pub struct Options {
     /// Whether this is a search in memory, the only one that can omit covered states.
     pub may_reduce: bool,
     pub fails_fast: bool,
-    /// Whether the search may run purely depth first, so that a pass reports neither the exact depth nor example paths.
+    /// Whether the search may discard its graph at once, and even under a time or memory limit.
     pub is_depth_first: bool,
-    /// Whether a pass must find its depth and its examples in its first search.
+    /// Whether a pass of any size must find its depth and its examples.
     pub is_breadth_first: bool,
     /// Whether no bound waives a requirement.
     pub is_strict: bool,
@@ -316,24 +316,16 @@ impl<'a> Description<'a> {
         Box::new(Replayed::new(self, pool, detail))
     }
 
-    pub(super) fn erased_lookahead<'s>(
-        &'s self,
-        pool: ThreadPool,
-        speculation: &'s Speculation,
-    ) -> Box<dyn Frontier + 's> {
-        Box::new(Lookahead::new(self, &self.compiled, pool, speculation))
+    pub(super) fn erased_lookahead(&self) -> Expander<'_> {
+        Expander::new(self)
     }
 
-    /// Returns a depth-first frontier for a search in memory, if that is faster than [`Description::values`].
-    pub fn lookahead<'s>(
-        &'s self,
-        pool: ThreadPool,
-        speculation: &'s Speculation,
-    ) -> Option<Box<dyn Frontier + 's>> {
+    /// Returns the depth-first loop for a search in memory, if that is faster than [`Description::values`].
+    pub fn lookahead(&self) -> Option<Expander<'_>> {
         if self.has_pseudo_states() || self.options.hashing.is_wide {
             return None;
         }
-        self.search().lookahead(self, pool, speculation)
+        self.search().lookahead(self)
     }
 
     /// Returns the calculator of the model's signature, which fingerprints states as the memoized search does if

@@ -13,11 +13,10 @@ use super::logged::{Candidates, LogLine};
 use super::schema::Schema;
 use super::{Breach, Description, Settings};
 use crate::disk::Reloading;
-use crate::drops::DropGuard;
 use crate::fairness::Instance;
 use crate::fingerprint::{Fingerprint, hash};
-use crate::frontier::{Detail, Frontier};
-use crate::lookahead::Speculation;
+use crate::frontier::Detail;
+use crate::lookahead::Expander;
 use crate::memo::Memoized;
 use crate::pool::ThreadPool;
 
@@ -135,13 +134,8 @@ pub trait DynSearch: Send + Sync {
         detail: Detail,
     ) -> Option<Memoized<'a>>;
 
-    /// Returns the depth-first lookahead frontier, or `None` if the model uses symmetry reduction or has small states.
-    fn lookahead<'a>(
-        &'a self,
-        of: &'a Description<'a>,
-        pool: ThreadPool,
-        speculation: &'a Speculation,
-    ) -> Option<Box<dyn Frontier + 'a>>;
+    /// Returns the loop of the depth-first lookahead, or `None` if the model uses symmetry reduction or has small states.
+    fn lookahead<'a>(&'a self, of: &'a Description<'a>) -> Option<Expander<'a>>;
 
     /// Runs stateright's own search on the model, as a baseline for benchmarks.
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
@@ -171,7 +165,7 @@ impl dyn AnyValue {
 #[derive(Clone)]
 pub enum State {
     /// A state within the model's boundary, with its cached hash.
-    Within(DropGuard<Arc<dyn AnyValue + Send + Sync>>, u64),
+    Within(Arc<dyn AnyValue + Send + Sync>, u64),
     /// Any state outside the model's boundary.
     Beyond,
     /// The result of a transition that panicked or was nondeterministic, with the reason.
@@ -181,13 +175,13 @@ pub enum State {
 impl State {
     pub(super) fn new<S: AnyValue + Hash + Send + Sync>(state: S) -> Self {
         let hash = hash(&state);
-        State::Within(DropGuard::new(Arc::new(state)), hash)
+        State::Within(Arc::new(state), hash)
     }
 
     /// Returns the model's state, or `None` for a pseudo-state.
     pub fn value(&self) -> Option<&dyn AnyValue> {
         match self {
-            State::Within(value, _) => Some(&***value),
+            State::Within(value, _) => Some(&**value),
             State::Beyond | State::Failed(_) => None,
         }
     }
@@ -234,7 +228,7 @@ impl Debug for State {
 #[derive(Clone)]
 pub enum Action {
     /// An action of the model, with its index in its state's action list.
-    Listed(DropGuard<Rc<dyn AnyValue>>, u32),
+    Listed(Rc<dyn AnyValue>, u32),
     Stutter,
     /// A pseudo-action for a state whose `actions` call panicked or was nondeterministic, with the reason.
     Fail(String),
@@ -243,13 +237,13 @@ pub enum Action {
 impl Action {
     /// Creates an action of the model, with its index in its state's action list.
     pub fn listed(action: Rc<dyn AnyValue>, position: u32) -> Self {
-        Action::Listed(DropGuard::new(action), position)
+        Action::Listed(action, position)
     }
 
     /// Returns the model's action, or `None` for a pseudo-action.
     pub fn value(&self) -> Option<&dyn AnyValue> {
         match self {
-            Action::Listed(value, _) => Some(&***value),
+            Action::Listed(value, _) => Some(&**value),
             Action::Stutter | Action::Fail(_) => None,
         }
     }

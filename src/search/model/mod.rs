@@ -13,7 +13,6 @@ mod definition;
 mod description;
 mod erased;
 mod extension;
-mod guarded_space;
 mod kinds;
 pub mod logged;
 mod mark;

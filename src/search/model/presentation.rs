@@ -43,8 +43,8 @@ impl Description<'_> {
     pub fn describe(&self, action: &Action) -> String {
         in_model("the text of an action", || {
             match (action, self.model.declared()) {
-                (Action::Listed(action, _), Some(model)) => model.describe(&***action),
-                (Action::Listed(action, _), None) => self.model.format_action(&***action),
+                (Action::Listed(action, _), Some(model)) => model.describe(&**action),
+                (Action::Listed(action, _), None) => self.model.format_action(&**action),
                 (Action::Stutter, _) => "stuttering".to_owned(),
                 (Action::Fail(_), _) => "the actions cannot be computed".to_owned(),
             }
@@ -56,7 +56,7 @@ impl Description<'_> {
     pub fn encode(&self, action: &Action, by_position: bool) -> Value {
         match (action, self.model.declared().filter(|_| !by_position)) {
             (Action::Listed(_, CONSTRUCTED), _) => CONSTRUCTED.into(),
-            (Action::Listed(value, position), Some(model)) => match model.encode(&***value) {
+            (Action::Listed(value, position), Some(model)) => match model.encode(&**value) {
                 json if self.schema().is_strict => json.expect(SERIALIZABLE),
                 Ok(json) if model.decode(&json).is_ok_and(|back| value.equals(&*back)) => json,
                 // A map with tuple keys, for example, has no JSON form.

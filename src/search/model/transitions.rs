@@ -44,7 +44,7 @@ impl Description<'_> {
         let value = state.value()?;
         let next = match action {
             Action::Listed(action, _) => {
-                self.guard(|repeats| self.repeat_successor(value, &***action, repeats))
+                self.guard(|repeats| self.repeat_successor(value, &**action, repeats))
             }
             Action::Stutter => Ok(Some(state.clone())),
             Action::Fail(why) => Err(why.clone()),
@@ -317,7 +317,7 @@ impl StateSpace for &Description<'_> {
                     if open & self.guard_mask() != 0 {
                         self.representative(state);
                     }
-                    self.search().evaluate(&***value, open) | self.guard_mask()
+                    self.search().evaluate(&**value, open) | self.guard_mask()
                 });
                 bits.unwrap_or_else(|_| self.failed_bits())
             }

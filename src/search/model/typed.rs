@@ -1,7 +1,7 @@
 //! The code that is monomorphized for each model: its interface to the search loop, and the erasure of its types.
 
 use std::any::Any;
-use std::mem::{ManuallyDrop, discriminant, needs_drop};
+use std::mem::{discriminant, needs_drop};
 use std::panic::resume_unwind;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
@@ -11,7 +11,6 @@ use stateright::Model;
 use super::declared::{Declared, Diagram, cloned};
 use super::definition::TransitionFn;
 use super::erased::AnyValue;
-use super::guarded_space::GuardedSpace;
 use super::kinds::variant_index;
 use super::logged::{self, CONSTRUCTED, Candidates, LogLine};
 use super::schema::Schema;
@@ -22,12 +21,11 @@ use super::{
 };
 use crate::audit;
 use crate::disk::{Reloading, Replayed};
-use crate::drops::{DropGuard, GuardedVec};
 use crate::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
 use crate::fingerprint::{Fingerprint, Hashing};
-use crate::frontier::{Detail, Frontier, Listed, StateSpace};
+use crate::frontier::{Detail, Listed, StateSpace};
 use crate::invalid::{in_model, refuse};
-use crate::lookahead::{Lookahead, Speculation};
+use crate::lookahead::Expander;
 use crate::memo::{Inspector, Memoized};
 use crate::pool::ThreadPool;
 use crate::values::SMALL;
@@ -63,7 +61,7 @@ pub struct SearchCode<M: Model> {
 /// The unmemoized search, compiled for a model's own state type.
 struct Frontiers<M: Model> {
     values: for<'a> fn(Space<'a, M>, ThreadPool, Detail) -> Box<dyn Reloading + 'a>,
-    lookahead: for<'a> fn(Space<'a, M>, ThreadPool, &'a Speculation) -> Box<dyn Frontier + 'a>,
+    lookahead: for<'a> fn(Space<'a, M>) -> Expander<'a>,
 }
 
 // A crate reuses a dependency's instance of a generic function only if the function is `inline(never)`.
@@ -81,26 +79,8 @@ impl<M: Searchable> SearchCode<M> {
     #[inline(never)]
     pub fn typed() -> Self {
         let frontiers = Frontiers {
-            values: |space, pool, detail| {
-                if const { needs_drop::<(M::State, M::Action)>() } {
-                    Box::new(Replayed::new(GuardedSpace(space), pool, detail))
-                } else {
-                    Box::new(Replayed::new(space, pool, detail))
-                }
-            },
-            lookahead: |space, pool, speculation| {
-                let compiled = &space.of.compiled;
-                if const { needs_drop::<(M::State, M::Action)>() } {
-                    Box::new(Lookahead::new(
-                        GuardedSpace(space),
-                        compiled,
-                        pool,
-                        speculation,
-                    ))
-                } else {
-                    Box::new(Lookahead::new(space, compiled, pool, speculation))
-                }
-            },
+            values: |space, pool, detail| Box::new(Replayed::new(space, pool, detail)),
+            lookahead: |space| Expander::new(space),
         };
         SearchCode {
             frontiers: Some(frontiers),
@@ -263,9 +243,9 @@ impl<'a, M: Searchable> Typed<'a, M> {
     /// Unwinds unless a second call lists the same actions.
     #[cold]
     fn confirm_actions(&self, state: &M::State, actions: &[M::Action]) {
-        let mut again = GuardedVec(Vec::with_capacity(actions.len()));
-        self.model.get().actions(state, &mut again.0);
-        if *again != *actions {
+        let mut again = Vec::with_capacity(actions.len());
+        self.model.get().actions(state, &mut again);
+        if again != actions {
             resume_unwind(Box::new(audit::different_actions(state)));
         }
     }
@@ -523,19 +503,14 @@ impl<M: Searchable> DynSearch for Typed<'_, M> {
         ))
     }
 
-    fn lookahead<'a>(
-        &'a self,
-        of: &'a Description<'a>,
-        pool: ThreadPool,
-        speculation: &'a Speculation,
-    ) -> Option<Box<dyn Frontier + 'a>> {
+    fn lookahead<'a>(&'a self, of: &'a Description<'a>) -> Option<Expander<'a>> {
         // A layer of small values is compact already.
         if const { !needs_drop::<M::State>() && size_of::<M::State>() <= SMALL } {
             return None;
         }
         (!of.is_symmetric()).then(|| match &self.code.frontiers {
-            Some(frontiers) => (frontiers.lookahead)(self.space(of), pool, speculation),
-            None => of.erased_lookahead(pool, speculation),
+            Some(frontiers) => (frontiers.lookahead)(self.space(of)),
+            None => of.erased_lookahead(),
         })
     }
 
@@ -629,28 +604,26 @@ impl<'a, M: Searchable> Space<'a, M> {
         is_audited: bool,
         kind: &mut Option<u16>,
     ) -> Option<M::State> {
-        // A panic leaks the action, because it may come from the destructor of its copy.
-        let Some(action) = action.map(ManuallyDrop::new) else {
+        let Some(action) = action else {
             *kind = Some(self.of.kinds.pseudo());
             return Some(state.clone());
         };
-        let step = || DropGuard::new(self.model.next_state(state, M::Action::clone(&action)));
+        let step = || self.model.next_state(state, action.clone());
         let is_within = |next: &Option<_>| next.as_ref().map(|next| self.is_within(next));
         let next = step();
         if is_audited {
             let again = step();
             // States beyond the boundary need not be equal.
             if again != next && [is_within(&again), is_within(&next)] != [Some(false); 2] {
-                resume_unwind(Box::new(audit::different_successor(state, &*action)));
+                resume_unwind(Box::new(audit::different_successor(state, &action)));
             }
-            self.of.confirm_kind(&*action);
+            self.of.confirm_kind(&action);
         }
         // A model need not declare a kind that is never enabled.
         if is_within(&next) == Some(true) {
             *kind = Some(self.kind(&action));
         }
-        drop(ManuallyDrop::into_inner(action));
-        next.into_inner()
+        next
     }
 
     #[inline(always)]
@@ -800,8 +773,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
         let needs_copy = is_audited || self.typed.definition.hooks.is_some();
         self.model.actions(state, buffer);
         let steps = buffer.len() + usize::from(self.of.options.may_stop);
-        // A panic leaks the remaining actions, because it may come from the destructor of one.
-        let mut actions = ManuallyDrop::new(buffer.drain(..));
+        let mut actions = buffer.drain(..);
         if is_audited {
             self.typed.confirm_actions(state, actions.as_slice());
         }

@@ -91,7 +91,11 @@ fn property_closures_can_capture_values() {
         .sometimes("end", move |_, state| wanted.contains(state))
         .run();
     assert_eq!(
-        (checked.states(), checked.transitions(), checked.depth()),
+        (
+            checked.states(),
+            checked.transitions(),
+            checked.depth().unwrap()
+        ),
         (3, 3, 2)
     );
     assert_eq!(checked.steps("end"), Some(2));
@@ -242,7 +246,10 @@ fn limits_leave_properties_unknown() {
             .always("small", |_, state| *state < 100)
     };
     let shallow = count().max_depth(3).run();
-    assert_eq!((shallow.depth(), shallow.is_complete()), (3, false));
+    assert_eq!(
+        (shallow.depth().unwrap(), shallow.is_complete()),
+        (3, false)
+    );
     assert_eq!(shallow.verdict("small"), Verdict::Unknown);
     let few = count().max_states(10).run();
     assert_eq!((few.states(), few.is_complete()), (10, false));

@@ -86,11 +86,16 @@ impl Checkable for Line {
             goal,
             fairness: Fairness::default(),
         };
-        vec![
+        let mut claims = vec![
             claim("below_three", Goal::Always(|_, state| *state < 3)),
             claim("below_twenty", Goal::Always(|_, state| *state < 20)),
             claim("two", Goal::Sometimes(|_, state| *state == 2)),
-        ]
+        ];
+        if self.most == u32::MAX {
+            // An undecided property keeps the search going until a limit ends it.
+            claims.push(claim("endless", Goal::Always(|_, _| true)));
+        }
+        claims
     }
 }
 

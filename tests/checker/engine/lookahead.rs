@@ -83,7 +83,6 @@ fn check(seed: u64, is_shuffled: bool) -> Check<Maze> {
         ..Maze::default()
     };
     Check::new(maze)
-        .keep_model()
         .always("safe", |maze, room| room.number != 100 + maze.seed % 100)
         .sometimes("far", |_, room| room.number % 400 == 399)
 }
@@ -145,13 +144,20 @@ fn search_without_a_graph_matches_breadth_first_under_each_limit() {
             let expected = check().breadth_first().run();
             let checked = check().threads(1 + seed as usize % 3).run();
             let mut text = expected.to_string();
-            if expected.verdict("safe") == Verdict::Holds && states > 100 {
-                text = text.replace(&format!(", depth {}", expected.depth()), "");
+            let may_lack_graph =
+                expected.verdict("safe") == Verdict::Holds && states > 100 && max_states.is_none();
+            if may_lack_graph {
+                text = text.replace(&format!(", depth {}", expected.depth().unwrap()), "");
             }
             assert_eq!(checked.to_string(), text);
-            assert_eq!(checked.depth(), expected.depth());
+            assert_eq!(
+                checked.depth(),
+                expected.depth().filter(|_| !may_lack_graph)
+            );
             let example = |checked: &Checked<Maze>| format!("{:?}", checked.path("far"));
-            assert_eq!(example(&checked), example(&expected));
+            if !may_lack_graph || checked.path("far").is_some() {
+                assert_eq!(example(&checked), example(&expected));
+            }
             outcomes.insert(format!("{:?}", checked.verdict("safe")));
         }
     }
@@ -159,35 +165,34 @@ fn search_without_a_graph_matches_breadth_first_under_each_limit() {
 }
 
 #[test]
-fn depth_takes_a_second_search_only_after_a_pass_without_a_graph() {
+fn only_a_pass_without_a_graph_lacks_its_depth_and_distant_examples() {
     start_lookahead_early();
-    let searches_again = |configure: fn(Check<Maze>) -> Check<Maze>| {
+    let has_graph = |configure: fn(Check<Maze>) -> Check<Maze>| {
         let maze = Maze {
             rooms: 1500,
             ..Maze::default()
         };
         let expansions = || maze.expanded.lock().unwrap().len();
-        let checked = configure(
-            Check::new(maze.clone())
-                .keep_model()
-                .always("safe", |_, _| true),
-        )
-        .run();
+        let check = Check::new(maze.clone())
+            .always("safe", |_, _| true)
+            .sometimes("near", |_, room| room.number > 1)
+            .sometimes("far", |_, room| room.number % 400 == 399);
+        let checked = configure(check).run();
         let before = expansions();
-        assert!(checked.to_string().contains("safe: holds") && checked.path("safe").is_none());
+        checked.assert_holds();
+        assert!(checked.path("safe").is_none());
+        assert_eq!(checked.steps("near"), Some(1));
+        assert_eq!(checked.path("far").is_some(), checked.depth().is_some());
         assert_eq!(expansions(), before);
-        let depth = checked.depth();
-        let after = expansions();
-        assert_eq!((checked.depth(), expansions()), (depth, after));
-        after > before
+        checked.depth().is_some()
     };
-    assert!(searches_again(|check| check));
-    assert!(searches_again(Check::fail_fast));
-    assert!(searches_again(|check| check.max_states(1500)));
-    assert!(!searches_again(Check::breadth_first));
-    assert!(!searches_again(
-        |check| check.timeout(Duration::from_secs(3600))
-    ));
+    assert!(!has_graph(|check| check));
+    assert!(!has_graph(Check::fail_fast));
+    assert!(has_graph(|check| check.max_states(1500)));
+    assert!(has_graph(Check::breadth_first));
+    const HOUR: Duration = Duration::from_secs(3600);
+    assert!(has_graph(|check| check.timeout(HOUR)));
+    assert!(!has_graph(|check| check.timeout(HOUR).depth_first()));
 }
 
 #[test]
@@ -211,7 +216,7 @@ fn depth_first_keeps_counts_verdicts_and_counterexamples() {
         };
         assert_eq!(summary(&checked), summary(&expected));
         if checked.verdict("safe") == Verdict::Holds && checked.states() > 100 {
-            assert!(checked.depth() > expected.depth() && checked.path("far").is_none());
+            assert!(checked.depth().is_none());
             verdicts.push(Verdict::Holds);
         }
         verdicts.extend(checked.steps("safe").map(|_| Verdict::Violated));

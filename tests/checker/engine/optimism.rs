@@ -1,7 +1,9 @@
 //! Tests that a search which may discard its graph still ends in huge, unbounded and failing models.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
 
 use concord_checker::{Check, Checked};
 use concord_search::defects::start_lookahead_early;
@@ -52,11 +54,7 @@ fn compared(
             step,
             steps: Arc::default(),
         };
-        configure(
-            Check::new(tree)
-                .keep_model()
-                .always("safe", |_, word| word != "bbbbbb"),
-        )
+        configure(Check::new(tree).always("safe", |_, word| word != "bbbbbb"))
     };
     let expected = check().breadth_first().run();
     for threads in [1, 2] {
@@ -103,7 +101,6 @@ fn panic_that_does_not_recur_fails_a_complete_search() {
         steps: Arc::default(),
     };
     let checked = Check::new(tree)
-        .keep_model()
         .always("safe", |_, _| true)
         .fail_fast()
         .run();
@@ -126,9 +123,48 @@ fn single_repeat_detects_a_nondeterministic_step() {
         },
         steps: Arc::default(),
     };
+    let checked = Check::new(tree).always("safe", |_, _| true).run();
+    assert!(
+        !checked.holds() && checked.to_string().contains("nondeterministic"),
+        "{checked}"
+    );
+}
+
+#[test]
+fn second_pass_is_announced_and_ends_at_the_depth_of_the_violation() {
+    static VIOLATIONS: AtomicUsize = AtomicUsize::new(0);
+    start_lookahead_early();
+    let tree = Tree {
+        step: |word, letter| append(word, letter, 10),
+        steps: Arc::default(),
+    };
+    let reports = Arc::new(Mutex::new(Vec::new()));
+    let shared = Arc::clone(&reports);
     let checked = Check::new(tree)
-        .keep_model()
-        .always("safe", |_, _| true)
+        .always("safe", |_, word| {
+            if word == "bbbbbb" && VIOLATIONS.fetch_add(1, Ordering::Relaxed) == 0 {
+                // A report is due after this pause.
+                thread::sleep(Duration::from_millis(150));
+            }
+            word != "bbbbbb"
+        })
+        .fail_fast()
+        .progress(move |progress| shared.lock().unwrap().push(*progress))
+        .run();
+    assert_eq!(checked.steps("safe"), Some(6));
+    assert_eq!((checked.states(), checked.depth()), (1093, Some(6)));
+    let reports = reports.lock().unwrap();
+    let last = reports.last().unwrap();
+    assert!(last.restarts == 1 && last.states <= 1093, "{reports:?}");
+    assert!(reports.iter().any(|progress| progress.restarts == 0));
+}
+
+#[test]
+fn violation_that_the_second_pass_misses_fails_the_check() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    start_lookahead_early();
+    let checked = Check::new(ShortWords)
+        .always("safe", |_, _| CALLS.fetch_add(1, Ordering::Relaxed) != 900)
         .run();
     assert!(
         !checked.holds() && checked.to_string().contains("nondeterministic"),
@@ -137,40 +173,19 @@ fn single_repeat_detects_a_nondeterministic_step() {
 }
 
 #[test]
-#[should_panic(expected = "the second search")]
-fn depth_reports_a_failed_second_search() {
+fn result_does_not_own_the_model() {
     start_lookahead_early();
+    let steps = Arc::default();
     let tree = Tree {
-        step: |word, letter| append(word, letter, 9),
-        steps: Arc::default(),
+        step: |word, letter| append(word, letter, 6),
+        steps: Arc::clone(&steps),
     };
-    let checked = Check::new(tree.clone())
-        .keep_model()
-        .always("safe", |_, _| true)
-        .run();
+    let checked = Check::new(tree).always("safe", |_, _| true).run();
     checked.assert_holds();
-    tree.steps.store(MAX_STEPS, Ordering::Relaxed);
-    let _ = checked.depth();
+    assert_eq!(Arc::strong_count(&steps), 1);
 }
 
-#[test]
-fn result_owns_nothing_with_a_destructor_unless_it_may_keep_the_model() {
-    start_lookahead_early();
-    let owners = |configure: fn(Check<Tree>) -> Check<Tree>| {
-        let steps = Arc::default();
-        let tree = Tree {
-            step: |word, letter| append(word, letter, 6),
-            steps: Arc::clone(&steps),
-        };
-        let checked = configure(Check::new(tree).always("safe", |_, _| true)).run();
-        checked.assert_holds();
-        Arc::strong_count(&steps)
-    };
-    assert_eq!(owners(|check| check), 1);
-    assert_eq!(owners(Check::keep_model), 2);
-}
-
-/// Words of up to six letters, in a model without a destructor.
+/// Words of up to six letters.
 struct ShortWords;
 
 impl Model for ShortWords {
@@ -194,8 +209,6 @@ impl Model for ShortWords {
 fn result_drops_each_kind_of_closure_that_has_a_destructor() {
     start_lookahead_early();
     let check = || Check::new(ShortWords).always("safe", |_, _| true);
-    let has_graph = |checked: &Checked<ShortWords>| checked.to_string().contains(", depth 6");
-    assert!(!has_graph(&check().run()));
 
     type Addition = fn(Check<ShortWords>, Arc<bool>) -> Check<ShortWords>;
     let additions: [Addition; 7] = [
@@ -211,7 +224,7 @@ fn result_drops_each_kind_of_closure_that_has_a_destructor() {
         let shared = Arc::new(true);
         let checked = add(check(), Arc::clone(&shared)).run();
         assert_eq!(Arc::strong_count(&shared), 1, "closure {index}");
-        assert!(checked.holds() && has_graph(&checked), "{checked}");
+        checked.assert_holds();
     }
 }
 

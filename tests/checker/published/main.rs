@@ -91,7 +91,10 @@ fn paxos_state_space_matches_stateright() {
         for check in [Check::new, Check::actors] {
             let checked = check(paxos_with(clients)).threads(2).run();
             checked.assert_holds();
-            assert_eq!((checked.states(), checked.depth()), (states, depth));
+            assert_eq!(
+                (checked.states(), checked.depth().unwrap()),
+                (states, depth)
+            );
             assert_eq!(checked.transitions() as usize + 1, baseline.state_count());
             assert_eq!(checked.verdict("linearizable"), Verdict::Holds);
             assert_eq!(checked.verdict("value_is_read"), Verdict::Reached);

@@ -1,4 +1,4 @@
-//! A large search ends once every property is decided.
+//! A search ends once every property is decided.
 
 use concord_checker::{Check, Checked};
 use concord_search::model::Verdict;
@@ -7,10 +7,10 @@ use stateright::Model;
 
 use crate::{ENDLESS, Tree};
 
-/// The number of states at the end of the first layer that exceeds an ordinary search.
-const EARLY_END: usize = (1 << 20) - 1;
+/// The number of states at the end of the first layer that exceeds a small search.
+const EARLY_END: usize = (1 << 14) - 1;
 /// A state in the layer after that.
-const LATE: u64 = 1 << 20;
+const LATE: u64 = 1 << 14;
 
 #[track_caller]
 fn assert_ended_early(checked: &Checked<Tree>) {
@@ -23,8 +23,8 @@ fn assert_ended_early(checked: &Checked<Tree>) {
 }
 
 #[test]
-fn decided_search_of_ordinary_size_visits_every_state() {
-    let check = || Check::new(Tree(20_000));
+fn decided_search_of_a_small_space_visits_every_state() {
+    let check = || Check::new(Tree(10_000));
     for check in [
         check().always("small", |_, state| *state < 9),
         check().sometimes("large", |_, state| *state > 9),
@@ -34,14 +34,13 @@ fn decided_search_of_ordinary_size_visits_every_state() {
     ] {
         let checked = check.run();
         assert!(
-            checked.is_complete() && checked.states() == 20_000,
+            checked.is_complete() && checked.states() == 10_000,
             "{checked}"
         );
     }
 }
 
 #[test]
-#[ignore = "long"]
 fn search_ends_after_all_properties_are_violated() {
     let checked = Check::new(ENDLESS)
         .may_stop()
@@ -56,7 +55,6 @@ fn search_ends_after_all_properties_are_violated() {
 }
 
 #[test]
-#[ignore = "long"]
 fn search_passes_after_all_examples_are_found() {
     let checked = Check::new(Tree(LATE))
         .sometimes("large", |_, state| *state > 9)
@@ -66,8 +64,7 @@ fn search_passes_after_all_examples_are_found() {
 }
 
 #[test]
-#[ignore = "long"]
-fn open_property_keeps_a_large_search_going() {
+fn open_property_keeps_a_search_going() {
     let check = || Check::new(Tree(LATE)).sometimes("large", |_, state| *state > 9);
     let mut checks = vec![check().always("early", |_, state| *state < LATE)];
     if soak(false, true) {
@@ -82,7 +79,7 @@ fn open_property_keeps_a_large_search_going() {
 }
 
 /// An endless tree with this many children and a self-loop at each state. Its states own memory, so that a search
-/// without a state limit looks ahead.
+/// looks ahead.
 struct BoxedTree(u64);
 
 impl Model for BoxedTree {
@@ -107,8 +104,9 @@ impl Model for BoxedTree {
 
 /// Asserts the numbers of states and transitions of a search whose property is decided after the lookahead has begun.
 #[track_caller]
-fn assert_early_counts(children: u64, expected: (usize, u64)) {
-    let check = || Check::new(BoxedTree(children)).sometimes("late", |_, state| **state == 2_000);
+fn assert_early_counts(children: u64, late: u64, expected: (usize, u64)) {
+    let check =
+        || Check::new(BoxedTree(children)).sometimes("late", move |_, state| **state == late);
     let mut checks = vec![check().threads(2)];
     if soak(false, true) {
         checks.extend([
@@ -125,16 +123,20 @@ fn assert_early_counts(children: u64, expected: (usize, u64)) {
 }
 
 #[test]
-#[ignore = "long"]
 fn counts_at_an_early_end_omit_the_lookahead() {
-    assert_early_counts(2, (EARLY_END, 3 * (EARLY_END as u64 / 2)));
+    assert_early_counts(2, 2_000, (EARLY_END, 3 * (EARLY_END as u64 / 2)));
 }
 
 #[test]
 #[ignore = "long"]
 fn early_end_within_a_huge_layer_has_fixed_counts() {
-    const STATES: u64 = 3_072_000;
-    const CHILDREN: u64 = 22;
+    const STATES: u64 = 1_044_000;
+    const CHILDREN: u64 = 110;
     let self_loops = (STATES - 1) / CHILDREN;
-    assert_early_counts(CHILDREN, (STATES as usize, STATES - 1 + self_loops));
+    // The first state of the third layer decides the property.
+    assert_early_counts(
+        CHILDREN,
+        1_343_210,
+        (STATES as usize, STATES - 1 + self_loops),
+    );
 }

@@ -1,8 +1,9 @@
-//! A panic in a destructor of the checked code fails the check, and a destructor that does not panic changes nothing.
+//! A panic in a destructor of the checked code fails the check or aborts the process, and a destructor that does not panic changes nothing.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::process::Command;
-use std::{env, fs};
+use std::{env, fs, thread};
 
 use concord_checker::Check;
 use concord_checker::cluster::{
@@ -22,6 +23,13 @@ use stateright::actor::{Actor, ActorModel, Id, Out};
 
 const MESSAGE: &str = "dropped before a flush";
 const SEED: u64 = 1;
+/// The variable that selects the one check of a test that a child process runs.
+const CASE: &str = "CONCORD_TEST_CASE";
+
+thread_local! {
+    /// The number of checks that this thread's test has passed to [`Culprit::assert_reported`].
+    static CASES: Cell<usize> = const { Cell::new(0) };
+}
 
 /// A number whose destructor may insist that it is zero.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -52,13 +60,36 @@ impl Culprit {
         Buffer { pending, insists }
     }
 
+    /// Asserts that a check passes exactly if no destructor panics. One that may abort runs in a child process.
     #[track_caller]
-    fn assert_reported(self, text: &str) {
-        let is_faulty = self != Culprit::Nothing;
-        let has_failed = text.contains("error") || text.contains("violated");
+    fn assert_reported(self, check: impl FnOnce() -> String) {
+        let case = CASES.replace(CASES.get() + 1).to_string();
+        if let Ok(selected) = env::var(CASE) {
+            if selected == case {
+                println!("{}", check());
+            }
+            return;
+        }
+        let has_failed = |text: &str| text.contains("error") || text.contains("violated");
+        if self == Culprit::Nothing {
+            let text = check();
+            assert!(!has_failed(&text), "seed {SEED}: {text}");
+            return;
+        }
+        let output = Command::new(env::current_exe().unwrap())
+            .args([thread::current().name().unwrap(), "--exact", "--nocapture"])
+            .env(CASE, &case)
+            .output()
+            .unwrap();
+        let text = String::from_utf8_lossy(&output.stdout);
+        let is_reported = if output.status.success() {
+            has_failed(&text) && text.contains(MESSAGE)
+        } else {
+            String::from_utf8_lossy(&output.stderr).contains("panicked")
+        };
         assert!(
-            has_failed == is_faulty && text.contains(MESSAGE) == is_faulty,
-            "{self:?}, seed {SEED}: {text}"
+            is_reported,
+            "{self:?}, case {case}, seed {SEED}: {output:?}"
         );
     }
 }
@@ -101,23 +132,18 @@ fn panicking_destructor_of_a_model_is_reported() {
                 })
                 .always("true", |_, _| true)
             };
-            for checked in [
-                check().run(),
-                check().threads(2).run(),
-                check()
-                    .threads(2)
-                    .weakly_fair(|_| true)
-                    .eventually("grows", |_, state| state.0 > 1)
-                    .run(),
-                check().simulate(Walks::new(SEED, 4, 20)),
-            ] {
-                culprit.assert_reported(&checked.to_string());
-            }
-            let on_disk = check().run_on_disk(&Disk::temporary());
-            culprit.assert_reported(&on_disk.map_or_else(
-                |error| format!("error: {error}"),
-                |checked| checked.to_string(),
-            ));
+            let liveness = || {
+                let check = check().threads(2).weakly_fair(|_| true);
+                check.eventually("grows", |_, state| state.0 > 1)
+            };
+            culprit.assert_reported(|| check().run().to_string());
+            culprit.assert_reported(|| check().threads(2).run().to_string());
+            culprit.assert_reported(|| liveness().run().to_string());
+            culprit.assert_reported(|| check().simulate(Walks::new(SEED, 4, 20)).to_string());
+            culprit.assert_reported(|| match check().run_on_disk(&Disk::temporary()) {
+                Ok(checked) => checked.to_string(),
+                Err(error) => format!("error: {error}"),
+            });
         }
     }
 }
@@ -162,10 +188,10 @@ fn panicking_destructor_of_a_data_type_is_reported() {
             .operations(2)
         };
         for threads in [1, 2] {
-            culprit.assert_reported(&check().threads(threads).run().to_string());
+            culprit.assert_reported(|| check().threads(threads).run().to_string());
         }
-        let walked = Check::from(check()).simulate(Walks::new(SEED, 4, 20));
-        culprit.assert_reported(&walked.to_string());
+        let walked = || Check::from(check()).simulate(Walks::new(SEED, 4, 20));
+        culprit.assert_reported(|| walked().to_string());
     }
 }
 
@@ -202,8 +228,8 @@ fn panicking_destructor_of_a_node_is_reported() {
     for culprit in [Culprit::Nothing, Culprit::State] {
         for new in [Nodes::<Buffer>::cloned, Nodes::replayed] {
             let nodes = || new(Scenario::without_faults().clients([[1], [2]])).config(culprit);
-            culprit.assert_reported(&nodes().run().to_string());
-            culprit.assert_reported(&nodes().simulate(Walks::new(SEED, 4, 20)).to_string());
+            culprit.assert_reported(|| nodes().run().to_string());
+            culprit.assert_reported(|| nodes().simulate(Walks::new(SEED, 4, 20)).to_string());
         }
     }
 }
@@ -237,8 +263,8 @@ fn panicking_destructor_of_a_memoized_actor_is_reported() {
     for culprit in [Nothing, State, Message, Value] {
         for threads in [1, 2] {
             let check = Check::actors(ActorModel::new((), ()).actors([culprit; 2]));
-            let checked = check.always("true", |_, _| true).threads(threads).run();
-            culprit.assert_reported(&checked.to_string());
+            let check = check.always("true", |_, _| true).threads(threads);
+            culprit.assert_reported(|| check.run().to_string());
         }
     }
 }
@@ -285,8 +311,8 @@ fn panicking_destructor_of_a_memoized_part_is_reported() {
     for culprit in [Culprit::Nothing, Culprit::State] {
         for threads in [1, 2] {
             let check = Check::new(Writers(culprit)).memoize();
-            let checked = check.always("true", |_, _| true).threads(threads).run();
-            culprit.assert_reported(&checked.to_string());
+            let check = check.always("true", |_, _| true).threads(threads);
+            culprit.assert_reported(|| check.run().to_string());
         }
     }
 }
@@ -325,13 +351,10 @@ fn panicking_destructor_of_a_protocol_is_reported() {
     // Without a buffer, only the message panics.
     for buffers in [0, 1] {
         let check = || senders(buffers).always("true", |_, _| true);
-        for checked in [
-            check().run(),
-            check().threads(2).run(),
-            check().simulate(Walks::new(SEED, 4, 20)),
-        ] {
-            Culprit::State.assert_reported(&checked.to_string());
-        }
+        let culprit = Culprit::State;
+        culprit.assert_reported(|| check().run().to_string());
+        culprit.assert_reported(|| check().threads(2).run().to_string());
+        culprit.assert_reported(|| check().simulate(Walks::new(SEED, 4, 20)).to_string());
     }
 }
 
@@ -353,7 +376,8 @@ fn command_reports_a_destructor_that_panics_during_unwinding() {
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(2), "{output:?}");
-    Culprit::State.assert_reported(&String::from_utf8_lossy(&output.stderr));
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(errors.contains("error: a destructor panicked"), "{errors}");
     let report = fs::read_to_string(file).unwrap();
     assert!(report.contains("a destructor panicked"), "{report}");
 }

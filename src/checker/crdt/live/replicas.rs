@@ -6,7 +6,6 @@ use std::hash::{BuildHasher, Hash};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use concord_search::drops::{DropGuard, GuardedVec};
 use concord_search::simulator::{EventKind, Shape};
 use foldhash::HashSet;
 use foldhash::quality::FixedState;
@@ -21,7 +20,7 @@ pub(super) const PROBES: [char; 2] = ['+', '#'];
 
 const CONFIGURED: &str = "only inputs that have a callback are enabled";
 
-/// An operation, a message or a request, in a [`DropGuard`].
+/// An operation, a message or a request.
 pub(super) type Payload = Rc<dyn Any>;
 
 /// A value that a replica has read.
@@ -30,9 +29,9 @@ pub(in crate::crdt) trait Value: Any + Debug {
     fn hash_value(&self) -> u64;
 }
 
-impl<T: Any + Debug + Eq + Hash> Value for DropGuard<T> {
+impl<T: Any + Debug + Eq + Hash> Value for T {
     fn equals(&self, other: &dyn Value) -> bool {
-        **self == *get::<T>(other)
+        *self == *get::<T>(other)
     }
 
     fn hash_value(&self) -> u64 {
@@ -93,8 +92,8 @@ pub(in crate::crdt) trait Replicas {
 pub(in crate::crdt) struct TypedReplicas<R: Replicated> {
     callbacks: Arc<Callbacks<R>>,
     /// Boxed, because a replica can be large.
-    replicas: Vec<Option<DropGuard<Box<R>>>>,
-    ops: Vec<DropGuard<R::Op>>,
+    replicas: Vec<Option<Box<R>>>,
+    ops: Vec<R::Op>,
 }
 
 impl<R: Replicated> TypedReplicas<R> {
@@ -135,7 +134,7 @@ impl<R: Replicated + 'static> TypedReplicas<R> {
             }
         }
         let slot = &mut self.replicas[replica];
-        let replica = &mut **slot.as_deref_mut()?;
+        let replica = slot.as_deref_mut()?;
         let messages = received.iter().map(|message| get::<R::Message>(*message));
         match kind {
             EventKind::SendState => return Some(sent(callbacks.state.as_ref()?(replica))),
@@ -148,8 +147,8 @@ impl<R: Replicated + 'static> TypedReplicas<R> {
             EventKind::Begin => callbacks.begin.as_ref()?(replica),
             EventKind::Collect => callbacks.collect.as_ref()?(replica),
             EventKind::Reload => {
-                let reloaded = callbacks.reload.as_ref()?(*slot.take()?.into_inner());
-                *slot = Some(DropGuard::new(Box::new(reloaded)));
+                let reloaded = callbacks.reload.as_ref()?(*slot.take()?);
+                *slot = Some(Box::new(reloaded));
             }
             EventKind::Batch if !received.is_empty() => {
                 replica.receive(&callbacks.batch.as_ref()?(&Vec::from_iter(messages)));
@@ -163,13 +162,13 @@ impl<R: Replicated + 'static> TypedReplicas<R> {
 impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
     fn push(&mut self, count: u8) {
         let replica = (self.callbacks.new)(self.replicas.len(), count.into());
-        self.replicas.push(Some(DropGuard::new(Box::new(replica))));
+        self.replicas.push(Some(Box::new(replica)));
     }
 
     fn offer(&mut self, replica: u8, fresh: Option<char>) -> usize {
         let replica = self.replica(replica);
-        let offered = |fresh| replica.ops(fresh).into_iter().map(DropGuard::new);
-        let mut ops = Vec::from_iter(offered(fresh.unwrap_or(PROBES[0])));
+        let offered = |fresh| replica.ops(fresh);
+        let mut ops = offered(fresh.unwrap_or(PROBES[0]));
         if fresh.is_none() {
             let others = HashSet::from_iter(offered(PROBES[1]));
             ops.retain(|op| others.contains(op));
@@ -187,7 +186,7 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
     }
 
     fn is_offered(&self, replica: u8, index: usize, probe: char) -> bool {
-        GuardedVec(self.replica(replica).ops(probe)).contains(&self.ops[index])
+        self.replica(replica).ops(probe).contains(&self.ops[index])
     }
 
     fn apply(&mut self, replica: u8, index: usize) -> (Payload, Option<Payload>) {
@@ -209,7 +208,7 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
     }
 
     fn read(&self, replica: u8) -> Box<dyn Value> {
-        Box::new(DropGuard::new(self.replica(replica).value()))
+        Box::new(self.replica(replica).value())
     }
 
     fn flush(&self, replica: u8) {
@@ -257,10 +256,10 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
 }
 
 fn payload<T: 'static>(value: T) -> Payload {
-    Rc::new(DropGuard::new(value))
+    Rc::new(value)
 }
 
 fn get<T: 'static>(value: &dyn Any) -> &T {
-    let value = value.downcast_ref::<DropGuard<T>>();
+    let value = value.downcast_ref::<T>();
     value.expect("values go back to the type that they came from")
 }

@@ -523,6 +523,7 @@ impl Tally {
             depth: self.sample.covered.longest,
             queue: (count - self.sample.sampling.walks) as usize,
             elapsed,
+            restarts: 0,
         }
     }
 }

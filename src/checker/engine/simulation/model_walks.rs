@@ -135,6 +135,7 @@ impl ModelWalks<'_> {
                     depth: self.covered.longest,
                     queue: (count - self.covered.walks) as usize,
                     elapsed: self.clock.elapsed(),
+                    restarts: 0,
                 });
             }
             None

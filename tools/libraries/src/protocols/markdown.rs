@@ -54,7 +54,7 @@ fn write_row(out: &mut String, row: &Row, checked: &Checked<Model>) -> fmt::Resu
         None if checked.holds() => "holds".to_owned(),
         None => format!(
             "inconclusive: no violation in {} steps",
-            checked.depth() - 1
+            checked.depth().map_or(0, |depth| depth - 1)
         ),
     };
     let clients = ('a'..)
