@@ -175,7 +175,8 @@ fn collision_in_the_sample_restarts_the_search() {
         let back = (twin == 0 && x > 9_000).then(|| go(1, "twin", Point(x - 1, 0, 1)));
         next.into_iter().chain(back).collect()
     });
-    for checked in locally(&|| heavy(line.clone())) {
+    let check = || heavy(line.clone()).always("all", |_, _| true);
+    for checked in locally(&check) {
         assert_eq!(checked.states(), 11_001);
         assert_eq!(comparison(&checked), Comparison::Exact);
     }
