@@ -50,6 +50,7 @@ fn check() -> Check<Tree> {
     Check::actors(ActorModel::new((), ()).actor(Walker))
         .actors_property(Always, "early", |_, states| states[0].0 != 200)
         .actors_property(Always, "late", |_, states| states[0].0 != STATES)
+        .actors_property(Always, "all", |_, _| true)
         .memory(MEMORY)
 }
 
