@@ -165,8 +165,7 @@ fn main() -> ExitCode {
 
 #[test]
 fn counter_refines_the_textbook_unless_merges_are_forgotten() {
-    use concord::advanced::{Budget, Subject as _};
-    use concord::advanced::{Judgement, Limits};
+    use concord::advanced::{Budget, Judgement, Limits};
 
     for variant in [None, Some("merges_forgotten")] {
         let outcome = model().check(variant, Budget::Quick, &Limits::default(), &());

@@ -15,10 +15,8 @@ pub use concord_checker::actors::{SearchableActor, SearchableHistory};
 pub use concord_checker::engine::Judgement;
 #[cfg(feature = "registry")]
 pub use concord_checker::registry::{
-    Budget, Origin, Precompiled, Status, Subject, System, Variant, VariantOf,
+    Budget, Named, Origin, Status, System, Variant, VariantOf, model_with,
 };
-#[cfg(feature = "registry")]
-pub use concord_checker::registry::{Named, erased_model_with, model_with};
 #[cfg(feature = "distributed")]
 pub use concord_distributed::Process;
 pub use concord_search::assurance::Comparison;

@@ -74,7 +74,7 @@ pub mod models {
 #[cfg(feature = "prove")]
 pub mod prove {
     #[cfg(feature = "cli")]
-    pub use concord_cli::{prove_command as command, prove_command_with as command_with};
+    pub use concord_cli::check::prove::{command, command_with};
     #[cfg(feature = "proofs")]
     pub use concord_proofs::proofs;
     pub use concord_prove::*;
@@ -89,7 +89,7 @@ pub mod reports {
     pub use concord_search::assurance::Assurance;
     pub use concord_search::counterexample::explanation::Saved;
     pub use concord_search::counterexample::format::{Counterexample, Step};
-    pub use concord_search::counterexample::rerun::{Rerun, RerunVerdict};
+    pub use concord_search::counterexample::rerun::{Rerun, RerunKind, RerunVerdict};
     pub use concord_search::error::SearchError;
     pub use concord_search::omission::Omission;
     pub use concord_search::restriction::Restriction;

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use concord::models::stats;
 use concord::systems;
 use concord_checker::cluster::{Protocol, State};
+use concord_model_definitions::stats;
 
 /// The crates in `src/systems`.
 const CORES: [&str; 8] = [

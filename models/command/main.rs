@@ -5,12 +5,10 @@ use std::env;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use anyhow::Result;
-use clap::{CommandFactory as _, Parser};
-use concord_cli::internal::{
-    Check, EXIT_CODES, Inspect, List, RandomWalks, Registry, Resume, execute, with_process_console,
-};
-use concord_cli::{Console, exit};
+use clap::Command;
+use concord_cli::console::with_process_console;
+use concord_cli::program::{EXIT_CODES, Program};
+use concord_cli::registry::Registry;
 
 /// The built-in models allocate in all threads at once, and drop what others allocated.
 #[global_allocator]
@@ -34,40 +32,29 @@ const FULL_SUBCOMMANDS: &[&str] = &[
 ];
 const FULL_FLAGS: &[&str] = &["--hosts", "--node", "--process", "--replicas", "--workers"];
 
-/// Model-check the built-in replicated systems.
-///
-/// The full `concord` has more subcommands. Install it with `cargo install --locked --path .`.
-#[derive(Parser)]
-#[command(name = "concord", version, after_long_help = EXIT_CODES)]
-enum Command {
-    List(List),
-    Check(Box<Check>),
-    Resume(Resume),
-    Simulate(RandomWalks),
-    #[command(flatten)]
-    Inspect(Inspect),
-}
+const ABOUT: &str = "Model-check the built-in replicated systems";
+const INSTALL: &str =
+    "The full `concord` has more subcommands. Install it with `cargo install --locked --path .`.";
 
 fn main() -> ExitCode {
     let mut arguments = vec![PROGRAM.into()];
     arguments.extend(env::args_os().skip(1));
-    with_process_console(|console| {
-        if let Some(name) = first_unavailable(&arguments) {
-            console.error(format_args!(
-                "`{name}` needs the full command: run `cargo run --release --` instead of `{PROGRAM}`, or install \
-                 it with `cargo install --locked --path .`"
-            ));
-            return exit::USAGE;
-        }
-        execute(
-            Command::command(),
-            concord_models::SYSTEMS,
-            vec![],
-            arguments,
-            console,
-            dispatch,
-        )
-    })
+    let root = Command::new("concord")
+        .version(env!("CARGO_PKG_VERSION"))
+        .about(ABOUT)
+        .long_about(format!("{ABOUT}.\n\n{INSTALL}"))
+        .after_long_help(EXIT_CODES);
+    let registry = Registry::new(concord_models::SYSTEMS).with_sampled(concord_models::walks);
+    let program = Program::new(root, registry).refuse(refusal);
+    with_process_console(|console| program.run(&arguments, console))
+}
+
+fn refusal(arguments: &[OsString]) -> Option<String> {
+    let name = first_unavailable(arguments)?;
+    Some(format!(
+        "`{name}` needs the full command: run `cargo run --release --` instead of `{PROGRAM}`, or install it with \
+         `cargo install --locked --path .`"
+    ))
 }
 
 /// Returns the subcommand or the first flag that only the full command has.
@@ -79,15 +66,4 @@ fn first_unavailable(arguments: &[OsString]) -> Option<&str> {
     }
     let mut names = words.filter_map(|word| word.split('=').next());
     names.find(|name| FULL_FLAGS.contains(name))
-}
-
-fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-    let registry = &registry.with_sampled(concord_models::walks);
-    match command {
-        Command::List(list) => list.run(registry, console),
-        Command::Check(check) => check.run(registry, console),
-        Command::Resume(resume) => resume.check()?.run(registry, console),
-        Command::Simulate(walks) => walks.run(registry, console),
-        Command::Inspect(inspect) => inspect.run(registry, console),
-    }
 }

@@ -6,11 +6,6 @@ use concord_model_definitions::replay;
 
 use crate::checking;
 
-#[doc(hidden)]
-pub use concord_model_definitions::broadcast::{
-    Action, Call, End, Process, Program, Publications, Returned, Thread, Threads, cases,
-};
-
 /// The registry entry of the broadcaster system.
 pub const SYSTEM: System = System {
     name: "broadcast",

@@ -6,9 +6,6 @@ use concord_model_definitions::replay;
 
 use crate::{checking, checking_upstream, fixed_upstream, presets};
 
-#[doc(hidden)]
-pub use concord_model_definitions::counter::workload;
-
 /// The registry entry of the counter system.
 pub const SYSTEM: System = System {
     name: "counter",

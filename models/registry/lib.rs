@@ -1,4 +1,4 @@
-//! The registry of the six systems and their models. The checker's modules are re-exported from `concord-checker`.
+//! The registry of the six systems and their models.
 //!
 //! The models are defined in `concord-model-definitions`, which compiles their searches. This crate compiles the code
 //! that runs rarely, such as the serializers of their states, and is not optimized.

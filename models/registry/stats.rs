@@ -5,9 +5,6 @@ use concord_model_definitions::{replay, stats};
 
 use crate::{checking_upstream, fixed_upstream};
 
-#[doc(hidden)]
-pub use concord_model_definitions::stats::{Call, Identities, Stats};
-
 /// The registry entry of the tweet statistics system.
 pub const SYSTEM: System = System {
     name: "stats",

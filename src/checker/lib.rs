@@ -42,9 +42,7 @@
 //! ```
 
 pub mod actors;
-pub mod borrowed;
 pub mod cluster;
-mod compat;
 pub mod crdt;
 pub mod engine;
 #[cfg(feature = "graphs")]

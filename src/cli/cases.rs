@@ -18,7 +18,7 @@ use crate::{Console, exit, files};
 ///
 /// Coverage is reported on standard error. The exit code is 3 if a limit stopped the search of the model.
 #[derive(Args)]
-pub struct Cases {
+pub(crate) struct Cases {
     #[command(flatten)]
     model: ModelArgs,
 

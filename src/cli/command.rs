@@ -1,77 +1,65 @@
 //! The command line for a program's own models.
 
 use std::ffi::OsString;
-use std::io;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, ensure};
-use clap::{CommandFactory as _, Parser, Subcommand};
-use concord_checker::registry::{Named, System};
+use clap::{Args, Command};
+use concord_checker::registry::Named;
 
+use crate::program::{Program, edit_help};
 use crate::registry::Registry;
-use crate::{
-    Console, cases, check, console, explore, graph, history, list, program, report, rerun,
-    simulate, validate,
-};
+use crate::report::Page;
+use crate::simulate::RandomWalks;
+use crate::subcommand::Subcommand;
+use crate::{Console, check, console};
 
-pub(crate) const SYSTEMS: &[System] = &[System {
-    name: "models",
-    summary: "the models of this program",
-    models: Vec::new,
-    replay: |_, _| Err(io::Error::other("models of this program replay no traces")),
-    not_expressible: &[],
-}];
-
-/// Check the models of this program.
-#[derive(Parser)]
-enum Command {
-    List(list::List),
-    /// Check the properties of the models, and that every variant is caught.
-    #[group(skip)]
-    Check {
-        #[command(flatten)]
-        check: Box<check::Check>,
-        /// Allow stuttering, as TLA+ does: a path may stop wherever no fair action is enabled.
-        #[arg(long)]
-        may_stop: bool,
-    },
-    Resume(check::Resume),
-    Simulate {
-        #[command(flatten)]
-        walks: simulate::RandomWalks,
-        // Recognized only to explain why they are refused.
-        #[arg(long, hide = true, aliases = ["operations", "loss", "churn", "partitions", "plot"])]
-        replicas: Vec<String>,
-    },
+/// Check the properties of the models, and that every variant is caught.
+#[derive(Args)]
+#[group(skip)]
+struct Check {
     #[command(flatten)]
-    Inspect(Inspect),
-    /// Write an HTML page with properties, variants and counterexamples.
-    Report(report::Page),
+    check: check::Check,
+    /// Allow stuttering, as TLA+ does: a path may stop wherever no fair action is enabled.
+    #[arg(long)]
+    may_stop: bool,
 }
 
-/// The subcommands that are identical in every program.
-#[derive(Subcommand)]
-#[doc(hidden)]
-pub enum Inspect {
-    Validate(validate::Validate),
-    History(history::HistoryCommand),
-    Cases(cases::Cases),
-    Rerun(rerun::Rerun),
-    Explore(explore::Explore),
-    Graph(graph::Graph),
+impl Check {
+    fn run(mut self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        self.check.may_stop = self.may_stop;
+        self.check.run(registry, console)
+    }
 }
 
-impl Inspect {
-    /// Runs the subcommand.
-    pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        match self {
-            Self::Validate(validate) => validate.run(registry, console),
-            Self::History(history) => history.run(&registry.program, console),
-            Self::Cases(cases) => cases.run(registry, console),
-            Self::Rerun(rerun) => rerun.run(registry, console),
-            Self::Explore(explore) => explore.run(registry, console),
-            Self::Graph(graph) => graph.run(registry, console),
-        }
+#[derive(Args)]
+struct Simulate {
+    #[command(flatten)]
+    walks: RandomWalks,
+    // Recognized only to explain why they are refused.
+    #[arg(long, hide = true, aliases = ["operations", "loss", "churn", "partitions", "plot"])]
+    replicas: Vec<String>,
+}
+
+impl Simulate {
+    fn run(self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        let message = "--replicas and its options cannot run the models of this program";
+        ensure!(self.replicas.is_empty(), message);
+        self.walks.run(registry, console)
+    }
+}
+
+/// Write an HTML page with properties, variants and counterexamples.
+#[derive(Args)]
+struct Report {
+    #[command(flatten)]
+    page: Page,
+}
+
+impl Report {
+    fn run(self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        let written = self.page.write(registry, console)?;
+        written.context("name the file of the page: --html FILE")
     }
 }
 
@@ -105,37 +93,17 @@ pub fn command_with(
     arguments: impl IntoIterator<Item = OsString>,
     console: &mut Console<'_>,
 ) -> u8 {
-    run(Vec::from_iter(models), Vec::from_iter(arguments), console)
+    program(Vec::from_iter(models)).run(&Vec::from_iter(arguments), console)
 }
 
 // Not generic, so that callers do not compile the command again.
-fn run(models: Vec<Named>, arguments: Vec<OsString>, console: &mut Console<'_>) -> u8 {
-    let parser = program::edit_help(Command::command(), &without_built_in_systems);
-    program::execute(parser, SYSTEMS, models, arguments, console, dispatch)
-}
-
-fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-    match command {
-        Command::List(list) => list.run(registry, console),
-        Command::Check {
-            mut check,
-            may_stop,
-        } => {
-            check.may_stop = may_stop;
-            check.run(registry, console)
-        }
-        Command::Resume(resume) => resume.check()?.run(registry, console),
-        Command::Simulate { walks, replicas } => {
-            let message = "--replicas and its options cannot run the models of this program";
-            ensure!(replicas.is_empty(), message);
-            walks.run(registry, console)
-        }
-        Command::Inspect(inspect) => inspect.run(registry, console),
-        Command::Report(page) => {
-            let written = page.write(registry, console)?;
-            written.context("name the file of the page: --html FILE")
-        }
-    }
+fn program(models: Vec<Named>) -> Program {
+    let root = Command::new(env!("CARGO_PKG_NAME")).about("Check the models of this program");
+    Program::new(root, Registry::of_models(models))
+        .with(Subcommand::new("check", Check::run))
+        .with(Subcommand::new("simulate", Simulate::run))
+        .with(Subcommand::new("report", Report::run))
+        .edit(|parser| edit_help(parser, &without_built_in_systems))
 }
 
 /// Removes the examples that name a built-in system, a scenario or a proof from a help text.

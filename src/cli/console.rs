@@ -74,8 +74,6 @@ pub struct Console<'a> {
 #[error("cannot write the results")]
 pub struct OutputError(#[from] io::Error);
 
-// Like `internal`, these methods are not part of the public API.
-#[doc(hidden)]
 impl Console<'_> {
     /// Writes results for people.
     pub fn print(&mut self, text: impl Display) -> Result<(), OutputError> {

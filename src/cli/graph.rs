@@ -7,6 +7,7 @@ use std::thread;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
+use concord_checker::graph::picture;
 use concord_logs::conformance::records::read_document;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::{CORRECT, run_name};
@@ -36,7 +37,7 @@ Parallel transitions share one arrow.";
 /// characters and 500 edges. It then reports its omissions, and keeps a shortest path to a violation.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub struct Graph {
+pub(crate) struct Graph {
     /// A model or variant, a system with one model, or a file that `concord check --out` wrote.
     #[arg(value_name = "NAME")]
     name: String,
@@ -98,8 +99,9 @@ impl Graph {
             }
         })?;
         let max_states = self.max_states as usize;
-        let mut picture =
-            subject.picture(variant, self.budget.budget(), max_states, self.components);
+        let model = subject.state_space(variant, self.budget.budget());
+        let model = model.with_context(|| format!("{} has no states to draw", subject.name()))?;
+        let mut picture = picture(&model.guarded(), max_states, self.components);
         let boxes = picture.states.len();
         picture.drawing = picture.drawing.merged();
         let is_mermaid = self.format == Some(GraphFormat::Mermaid);

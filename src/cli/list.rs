@@ -26,7 +26,7 @@ Examples:
 /// that no model can express.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub struct List {
+pub(crate) struct List {
     /// Systems, models or variants to describe, or patterns such as `counter/*`.
     #[arg(value_name = "NAME")]
     names: Vec<String>,
@@ -38,7 +38,7 @@ pub struct List {
 
 impl List {
     /// Runs the subcommand.
-    pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         if self.names.is_empty() && self.format == Format::Human {
             for subject in registry.subjects() {
                 console.print(format_args!("{}\n", subject.name()))?;

@@ -124,10 +124,11 @@ impl StateFilter {
     }
 
     pub(crate) fn apply(&self, explanation: &Explanation) -> Explanation {
-        explanation.selected(Selection {
+        let selection = Selection {
             show: &|path| self.show.is_empty() || matches_any(&self.show, path),
             hide: &|path| matches_any(&self.hide, path),
-        })
+        };
+        selection.of(explanation)
     }
 
     /// Warns about each pattern that matches no part of any state. Without states, there is nothing to match.

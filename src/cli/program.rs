@@ -1,4 +1,4 @@
-//! Parses the arguments of a program and turns its result into an exit code.
+//! The front end of every command: parses the arguments, runs the subcommand, and turns its result into an exit code.
 
 use std::env::consts::EXE_SUFFIX;
 use std::ffi::OsString;
@@ -6,11 +6,11 @@ use std::io::{self, Write as _};
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::process;
-use std::sync::{Arc, Once};
+use std::sync::Once;
 
+use anyhow::Result;
 use clap::builder::Styles;
-use clap::{Command, FromArgMatches};
-use concord_checker::registry::{Named, System};
+use clap::{ArgMatches, Command};
 use concord_search::error::SearchError;
 use concord_search::panics::is_fatal_drop;
 
@@ -18,6 +18,7 @@ use crate::check::{junit, resume};
 use crate::console::OutputError;
 use crate::files;
 use crate::registry::{Registry, check_names};
+use crate::subcommand::Subcommand;
 use crate::{Console, exit, help};
 
 /// The end of the long help of a command that has the built-in systems.
@@ -35,48 +36,143 @@ Names:
   counter/relay                 a model: the correct one and its variants
   counter/relay@no_relay        one variant; `@correct` is the correct model alone";
 
-/// Parses `arguments`, runs the subcommand and returns the exit code.
-pub fn execute<C: FromArgMatches>(
-    parser: Command,
-    systems: &'static [System],
-    named: Vec<Named>,
-    arguments: Vec<OsString>,
-    console: &mut Console<'_>,
-    dispatch: impl FnOnce(C, &Registry, &mut Console<'_>) -> anyhow::Result<u8>,
-) -> u8 {
-    let file = arguments.first().map(Path::new).and_then(Path::file_name);
-    let file = file.map_or("concord".into(), |file| file.to_string_lossy());
-    let program = file.strip_suffix(EXE_SUFFIX).unwrap_or(&file);
-    let registry = Registry {
-        saved_files: Arc::default(),
-        program: program.to_owned(),
-        systems,
-        install_hint: None,
-        sampled: |_| None,
-        named,
-        flags: String::new(),
-        scenario: None,
-        proofs: Vec::new(),
-        is_proving: false,
-    };
-    let (command, junit) = match parse(parser, program, &arguments, console) {
+/// The work of a subcommand whose arguments are parsed.
+pub type Run<'a> = &'a dyn Fn(&Registry, &mut Console<'_>) -> Result<u8>;
+
+/// Runs a subcommand, possibly on other models. It gets the arguments of the whole command line.
+pub type Wrapper = fn(&ArgMatches, &Registry, &mut Console<'_>, Run<'_>) -> Result<u8>;
+
+/// A command line. It starts with the subcommands that work on any model, and a binary adds its own.
+#[must_use]
+pub struct Program {
+    /// The name, the version and the help of the program itself.
+    root: Command,
+    /// The subcommands, in the order of the help.
+    subcommands: Vec<Subcommand>,
+    registry: Registry,
+    edit: fn(Command) -> Command,
+    wrapper: Wrapper,
+    refusal: fn(&[OsString]) -> Option<String>,
+}
+
+impl Program {
+    /// Creates a program with the subcommands `list`, `check`, `resume`, `simulate`, `validate`, `history`, `cases`,
+    /// `rerun`, `explore` and `graph`.
+    pub fn new(root: Command, registry: Registry) -> Self {
+        Program {
+            root,
+            subcommands: Subcommand::standard(),
+            registry,
+            edit: |parser| parser,
+            wrapper: |_, registry, console, run| run(registry, console),
+            refusal: |_| None,
+        }
+    }
+
+    /// Replaces the subcommand of the same name, or else adds this one at the end.
+    pub fn with(mut self, subcommand: Subcommand) -> Self {
+        match self.position(subcommand.name()) {
+            Some(index) => self.subcommands[index] = subcommand,
+            None => self.subcommands.push(subcommand),
+        }
+        self
+    }
+
+    /// Adds a subcommand after the one that is named `previous`.
+    ///
+    /// # Panics
+    ///
+    /// If there is no such subcommand.
+    pub fn with_after(mut self, previous: &str, subcommand: Subcommand) -> Self {
+        let index = self.position(previous).expect("the subcommand exists");
+        self.subcommands.insert(index + 1, subcommand);
+        self
+    }
+
+    /// Keeps only the subcommands whose names `is_kept` accepts.
+    pub fn retain(mut self, is_kept: fn(&str) -> bool) -> Self {
+        self.subcommands.retain(|it| is_kept(it.name()));
+        self
+    }
+
+    /// Sets a function that changes the finished parser, for example to add flags to several subcommands.
+    pub fn edit(self, edit: fn(Command) -> Command) -> Self {
+        Program { edit, ..self }
+    }
+
+    /// Sets a function that runs around every subcommand.
+    pub fn wrap(self, wrapper: Wrapper) -> Self {
+        Program { wrapper, ..self }
+    }
+
+    /// Sets a function that returns why this build cannot run a command line. It runs before the parser, which would
+    /// only call the subcommand unknown.
+    pub fn refuse(self, refusal: fn(&[OsString]) -> Option<String>) -> Self {
+        Program { refusal, ..self }
+    }
+
+    /// Returns the parser, before its help is laid out.
+    #[must_use]
+    pub fn parser(&self) -> Command {
+        let root = self
+            .root
+            .clone()
+            .subcommand_required(true)
+            .arg_required_else_help(true);
+        let subcommands = self.subcommands.iter().enumerate();
+        let subcommands = subcommands.map(|(index, it)| it.parser.clone().display_order(index));
+        (self.edit)(root.subcommands(subcommands))
+    }
+
+    fn position(&self, name: &str) -> Option<usize> {
+        self.subcommands.iter().position(|it| it.name() == name)
+    }
+
+    /// Parses `arguments`, the first of which is the name of the program, runs the subcommand and returns the exit code.
+    #[must_use]
+    pub fn run(mut self, arguments: &[OsString], console: &mut Console<'_>) -> u8 {
+        if let Some(message) = (self.refusal)(arguments) {
+            return refuse(arguments, &message, console);
+        }
+        let file = arguments.first().map(Path::new).and_then(Path::file_name);
+        let file = file.map_or("concord".into(), |file| file.to_string_lossy());
+        let name = file.strip_suffix(EXE_SUFFIX).unwrap_or(&file);
+        name.clone_into(&mut self.registry.program);
+        execute(&self, arguments, console)
+    }
+
+    fn dispatch(&self, matches: &ArgMatches, console: &mut Console<'_>) -> Result<u8> {
+        check_names(self.registry.named.iter().map(|model| model as _))?;
+        let index = matches
+            .subcommand_name()
+            .and_then(|name| self.position(name));
+        let subcommand = &self.subcommands[index.expect("the parser requires a subcommand")];
+        (self.wrapper)(matches, &self.registry, console, &|registry, console| {
+            (subcommand.run)(matches, registry, console)
+        })
+    }
+}
+
+fn execute(program: &Program, arguments: &[OsString], console: &mut Console<'_>) -> u8 {
+    let registry = &program.registry;
+    let (matches, junit) = match parse(program.parser(), &registry.program, arguments, console) {
         Ok(parsed) => parsed,
         Err(code) => return code,
     };
     // In `history --junit runs/*`, the flag lacks its value and takes a history.
     for flag in ["--junit", "--html"] {
         if let Some(file) =
-            file_argument(&arguments, flag).filter(|file| !files::is_replaceable(file))
+            file_argument(arguments, flag).filter(|file| !files::is_replaceable(file))
         {
             let message = format!(
                 "{flag} would overwrite {}, which is no report and may be an input; choose another name, or remove it",
                 file.display()
             );
-            return refuse(&arguments, &message, console);
+            return refuse(arguments, &message, console);
         }
     }
     // The report of an error must not be appended to an input, as in `history h --junit /dev/fd/3 3>> h`.
-    let junit = junit.filter(|file| !is_redirected_to_argument(file, &arguments));
+    let junit = junit.filter(|file| !is_redirected_to_argument(file, arguments));
     if let Some(file) = &junit {
         junit::begin_early(file);
     }
@@ -84,10 +180,7 @@ pub fn execute<C: FromArgMatches>(
         report_fatal_drops(junit.clone());
     }
     // After a panic, only the streams are used, to report it.
-    let result = catch_unwind(AssertUnwindSafe(|| {
-        check_names(registry.named.iter().map(|model| model as _))?;
-        dispatch(command, &registry, console)
-    }));
+    let result = catch_unwind(AssertUnwindSafe(|| program.dispatch(&matches, console)));
     if let Ok(files) = registry.saved_files.lock() {
         files.notes.iter().for_each(|note| console.note(note));
     }
@@ -99,7 +192,8 @@ pub fn execute<C: FromArgMatches>(
         Err(None) => (
             exit::INTERNAL,
             Some(format!(
-                "{program} itself failed, the panic is above; please report it"
+                "{} itself failed, the panic is above; please report it",
+                registry.program
             )),
         ),
     };
@@ -132,13 +226,13 @@ fn report_fatal_drops(junit: Option<PathBuf>) {
     }));
 }
 
-/// Returns the subcommand and its JUnit file. Otherwise prints the help or the error, and returns the exit code.
-fn parse<C: FromArgMatches>(
+/// Returns the arguments and the JUnit file. Otherwise prints the help or the error, and returns the exit code.
+fn parse(
     mut parser: Command,
     program: &str,
     arguments: &[OsString],
     console: &mut Console<'_>,
-) -> Result<(C, Option<PathBuf>), u8> {
+) -> Result<(ArgMatches, Option<PathBuf>), u8> {
     // Errors quote arguments, whose ANSI sequences could not be told from those of clap.
     let is_styled = !arguments
         .iter()
@@ -151,14 +245,14 @@ fn parse<C: FromArgMatches>(
         .clone()
         .try_get_matches_from(arguments)
         .or_else(|_| renamed(parser, program).try_get_matches_from(arguments))
-        .and_then(|mut matches| {
+        .map(|matches| {
             let junit = match matches.subcommand() {
                 Some(("resume", resumed)) => resumed
                     .get_one::<PathBuf>("directory")
                     .and_then(|it| resume::junit_file(it)),
                 _ => file_argument(arguments, "--junit"),
             };
-            Ok((C::from_arg_matches_mut(&mut matches)?, junit))
+            (matches, junit)
         });
     parsed.map_err(|error| {
         if let Some(file) = file_argument(arguments, "--junit").filter(|_| error.use_stderr()) {
@@ -174,7 +268,7 @@ fn parse<C: FromArgMatches>(
 }
 
 /// Reports why a command line cannot run, without parsing it, and returns the exit code.
-pub fn refuse(arguments: &[OsString], message: &str, console: &mut Console<'_>) -> u8 {
+fn refuse(arguments: &[OsString], message: &str, console: &mut Console<'_>) -> u8 {
     console.error(message);
     if let Some(file) = file_argument(arguments, "--junit") {
         junit::finish(&file, exit::USAGE, Some(message));

@@ -1,13 +1,15 @@
 //! The models of a program, and their selection by name.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Result, anyhow, bail, ensure};
 use concord_checker::engine::OpenCheck;
 use concord_checker::registry::{
-    Budget, CheckOptions, Claimed, Listing, Named, Reduction, Subject, System, Target,
+    Budget, CheckOptions, Claimed, Listing, Named, Reduction, Subject, System, Target, names,
+    resolve, targets,
 };
 #[cfg(feature = "prove")]
 use concord_prove::Proof;
@@ -25,8 +27,16 @@ const MAX_SUGGESTIONS: usize = 3;
 /// The minimum similarity to an unknown name that every suggestion after the first must have.
 const SIMILAR: f64 = 0.75;
 
+/// The single system that holds the models of a program or of `--node`.
+const OWN_SYSTEMS: &[System] = &[System {
+    name: "models",
+    summary: "the models of this program",
+    models: Vec::new,
+    replay: |_, _| Err(io::Error::other("models of this program replay no traces")),
+    not_expressible: &[],
+}];
+
 /// A model with some of its variants; `None` is the correct model.
-#[doc(hidden)]
 pub struct Selected {
     pub subject: Box<dyn Subject>,
     pub(crate) variants: Vec<Option<&'static str>>,
@@ -34,7 +44,6 @@ pub struct Selected {
 
 /// Selects the correct model, its variants, or both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Which {
     All,
     FaultsOnly,
@@ -80,6 +89,31 @@ pub struct Registry {
 type Proof = Named;
 
 impl Registry {
+    /// Creates a registry of the models that these systems declare.
+    #[must_use]
+    pub fn new(systems: &'static [System]) -> Self {
+        Registry {
+            saved_files: Arc::default(),
+            program: String::new(),
+            systems,
+            install_hint: None,
+            named: Vec::new(),
+            sampled: |_| None,
+            flags: String::new(),
+            scenario: None,
+            proofs: Vec::new(),
+            is_proving: false,
+        }
+    }
+
+    /// Creates a registry of a program's own models.
+    pub(crate) fn of_models(named: Vec<Named>) -> Self {
+        Registry {
+            named,
+            ..Registry::new(OWN_SYSTEMS)
+        }
+    }
+
     /// Returns a registry of the models of a `--node` program, which `flags` select.
     #[must_use]
     pub fn with_node(
@@ -91,34 +125,23 @@ impl Registry {
         Registry {
             saved_files: self.saved_files.clone(),
             program: self.program.clone(),
-            systems: crate::command::SYSTEMS,
-            install_hint: None,
-            named,
-            sampled: |_| None,
             flags,
             scenario: Some(scenario),
-            proofs: Vec::new(),
-            is_proving: false,
+            ..Registry::of_models(named)
         }
     }
 
     /// Returns this registry with a sampled model after the other models of each system that has one.
     #[must_use]
-    pub fn with_sampled(&self, sampled: fn(&System) -> Option<Named>) -> Self {
-        Registry {
-            sampled,
-            ..self.clone()
-        }
+    pub fn with_sampled(self, sampled: fn(&System) -> Option<Named>) -> Self {
+        Registry { sampled, ..self }
     }
 
     /// Returns this registry with the proofs that `prove` runs and `rerun` finds.
     #[cfg(feature = "prove")]
     #[must_use]
-    pub fn with_proofs(&self, proofs: Vec<Proof>) -> Self {
-        Registry {
-            proofs,
-            ..self.clone()
-        }
+    pub fn with_proofs(self, proofs: Vec<Proof>) -> Self {
+        Registry { proofs, ..self }
     }
 
     fn proofs(&self) -> impl Iterator<Item = Box<dyn Subject>> {
@@ -169,7 +192,7 @@ impl Registry {
     }
 
     pub(crate) fn listing(&self) -> Listing {
-        Listing::with_models(self.systems, &self.models())
+        Listing::of(self.systems, &self.models())
     }
 
     /// Returns the runs that `names` select, or all runs if it is empty, without duplicates and in registry order.
@@ -258,20 +281,20 @@ impl Registry {
             let (models, variants) = (WildMatch::new(models), WildMatch::new(variants));
             let is_model = |_: &str, model: &str| models.matches(model);
             let is_variant = |variant: &str| variants.matches(variant);
-            let targets = Target::matching(self.systems, &self.models(), &is_model, &is_variant);
+            let targets = targets(self.systems, &self.models(), &is_model, &is_variant);
             if targets.is_empty() {
                 bail!("nothing matches `{name}`; {}", self.list_hint());
             }
             return Ok(targets);
         }
-        match Target::resolve(self.systems, &self.models(), name) {
+        match resolve(self.systems, &self.models(), name) {
             Some(targets) => Ok(targets),
             None if self.system(name).is_ok() => {
                 let subjects = if self.is_proving { "proofs" } else { "models" };
                 bail!("the system `{name}` has no {subjects}")
             }
             None => {
-                let known = Target::names(self.systems, &self.models());
+                let known = names(self.systems, &self.models());
                 Err(self.unknown("system, model or variant", name, known))
             }
         }
@@ -340,7 +363,7 @@ pub(crate) fn check_names<'a>(subjects: impl Iterator<Item = &'a dyn Subject>) -
 
 /// Returns whether a system is the one that holds the user's models.
 fn is_own(system: &System) -> bool {
-    system.name == crate::command::SYSTEMS[0].name
+    system.name == OWN_SYSTEMS[0].name
 }
 
 /// Lets the checks of CRDTs and nodes without explicit bounds search further and simulate. The runs share the budget.

@@ -26,7 +26,7 @@ Exit codes: 0 if every run conforms, 1 if one is refused, 2 if a log or the mapp
 /// Check that a system's logs are a behaviour that a model allows (trace validation).
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub struct Validate {
+pub(crate) struct Validate {
     #[command(flatten)]
     model: ModelArgs,
 

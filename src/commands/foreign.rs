@@ -8,7 +8,10 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use clap::builder::ArgPredicate;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
-use concord_cli::internal::{Registry, parse_seconds, quote, split};
+use concord_cli::options::parse_seconds;
+use concord_cli::program::Run;
+use concord_cli::registry::Registry;
+use concord_cli::shell::{quote, split};
 use concord_cli::{Console, exit};
 use concord_node::foreign::ForeignNode;
 use concord_node::{Error, Scenario};
@@ -59,8 +62,22 @@ impl NodeArgs {
         })
     }
 
+    /// Runs a subcommand on the models of the node if `--node` is given, and otherwise on those of the registry.
+    pub(super) fn wrap(
+        matches: &ArgMatches,
+        registry: &Registry,
+        console: &mut Console<'_>,
+        subcommand: Run<'_>,
+    ) -> Result<u8> {
+        let Some(node) = Self::of(matches)? else {
+            return subcommand(registry, console);
+        };
+        let shows_stderr = matches.subcommand_name() == Some("rerun");
+        node.run(shows_stderr, registry, console, subcommand)
+    }
+
     /// Returns the node's command-line options, or `None` if `--node` is not given.
-    pub(super) fn of(matches: &ArgMatches) -> Result<Option<Self>, clap::Error> {
+    fn of(matches: &ArgMatches) -> Result<Option<Self>, clap::Error> {
         match matches.subcommand() {
             Some((name, matches)) if SUBCOMMANDS.contains(&name) && matches.contains_id("node") => {
                 let mut args = Self::from_arg_matches(matches)?;
@@ -73,12 +90,12 @@ impl NodeArgs {
     }
 
     /// Starts the node, runs a subcommand on its models, and ends it.
-    pub(super) fn run(
+    fn run(
         &self,
         shows_stderr: bool,
         registry: &Registry,
         console: &mut Console<'_>,
-        subcommand: impl FnOnce(&Registry, &mut Console<'_>) -> Result<u8>,
+        subcommand: Run<'_>,
     ) -> Result<u8> {
         let command = split(self.node.as_deref().unwrap_or_default());
         let command = command.context("--node has an unclosed quote")?;

@@ -4,7 +4,8 @@ use anyhow::{Result, ensure};
 use clap::builder::Resettable;
 use clap::{Args, Command};
 use concord_cli::Console;
-use concord_cli::internal::{RandomWalks, Registry};
+use concord_cli::registry::Registry;
+use concord_cli::simulate::RandomWalks;
 
 const NO_SYSTEMS: &str = "this build has no built-in systems; to get them, install concord without --no-default-features";
 
@@ -73,8 +74,7 @@ impl Simulate {
 }
 
 /// Returns a registry whose errors say how to install the built-in systems.
-pub(super) fn with_install_hint(registry: &Registry) -> Registry {
-    let mut registry = registry.clone();
+pub(super) fn with_install_hint(mut registry: Registry) -> Registry {
     registry.install_hint = Some(NO_SYSTEMS);
     registry
 }

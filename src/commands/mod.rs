@@ -22,15 +22,17 @@ mod simulate;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use anyhow::Result;
-use clap::{ArgMatches, CommandFactory as _, FromArgMatches, Parser};
+use clap::Command;
 use concord_checker::registry::System;
 use concord_cli::Console;
-use concord_cli::internal::{
-    Check, EXIT_CODES, Inspect, Registry, Resume, execute, refuse, renamed, with_process_console,
-};
+use concord_cli::console::with_process_console;
+use concord_cli::program::{EXIT_CODES, Program, renamed};
+use concord_cli::registry::Registry;
+use concord_cli::subcommand::Subcommand;
 
+use completions::{Completions, Man};
 use foreign::NodeArgs;
+use init::Init;
 #[cfg(not(feature = "systems"))]
 use light as simulate;
 
@@ -41,54 +43,93 @@ Examples:
   concord history operations.jsonl         check a running system by its recorded operations
   concord check counter                    check a built-in system; `list` names them all";
 
-/// Check that a replicated system converges, under every order of messages and faults.
-#[derive(Parser)]
-#[command(name = "concord", version, after_help = EXAMPLES)]
-#[command(after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"))]
-enum Command {
-    #[cfg(feature = "systems")]
-    List(concord_cli::internal::List),
-    Init(init::Init),
-    Check(Box<Check>),
+/// Returns the command with the subcommands of this build. It is not generic, so that callers do not compile it again.
+fn program(systems: &'static [System]) -> Program {
+    let root = Command::new("concord")
+        .version(env!("CARGO_PKG_VERSION"))
+        .about("Check that a replicated system converges, under every order of messages and faults")
+        .after_help(EXAMPLES)
+        .after_long_help(format!("{EXAMPLES}\n\n{EXIT_CODES}"));
+    let init = Subcommand::new("init", |init: Init, registry, console| {
+        init.run(&registry.program, console)
+    });
+    let simulate = Subcommand::new(
+        "simulate",
+        |simulate: simulate::Simulate, registry, console| simulate.run(registry, console),
+    );
+    let mut program = Program::new(root, registry(systems))
+        .with_after("list", init)
+        .with(simulate);
     #[cfg(feature = "proofs")]
-    Prove(concord_cli::internal::Prove),
-    Resume(Resume),
-    Simulate(simulate::Simulate),
+    {
+        use concord_cli::check::prove::Prove;
+        program = program.with_after("check", Subcommand::new("prove", Prove::run));
+    }
     #[cfg(feature = "systems")]
-    Replay(replay::Replay),
-    #[command(flatten)]
-    Inspect(Inspect),
-    #[cfg(feature = "systems")]
-    Report(report::Report),
-    #[command(flatten)]
+    {
+        let replay = Subcommand::new("replay", |replay: replay::Replay, registry, console| {
+            replay.run(registry, console)
+        });
+        let report = Subcommand::new("report", |report: report::Report, registry, console| {
+            report.run(registry, console)
+        });
+        program = program.with_after("simulate", replay).with(report);
+    }
+    #[cfg(not(feature = "systems"))]
+    {
+        program = program.retain(|name| name != "list");
+    }
     #[cfg(feature = "nodes")]
-    Nodes(nodes::Command),
-    Completions(completions::Completions),
-    Man(completions::Man),
+    for node in Subcommand::each(|node: nodes::Command, _, console| node.run(console)) {
+        program = program.with(node);
+    }
+    let completions = Subcommand::new(
+        "completions",
+        |completions: Completions, registry, console| {
+            completions.run(documented_parser(registry), console)
+        },
+    );
+    let man = Subcommand::new("man", |man: Man, registry, console| {
+        man.run(documented_parser(registry), console)
+    });
+    program
+        .with(completions)
+        .with(man)
+        .edit(edit)
+        .wrap(NodeArgs::wrap)
+        .refuse(refusal)
 }
 
-/// A subcommand, and the node that replaces the built-in models.
-struct Invocation(Command, Option<NodeArgs>);
-
-impl FromArgMatches for Invocation {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        Ok(Invocation(
-            Command::from_arg_matches(matches)?,
-            NodeArgs::of(matches)?,
-        ))
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
+fn registry(systems: &'static [System]) -> Registry {
+    let registry = Registry::new(systems);
+    #[cfg(feature = "proofs")]
+    let registry = registry.with_proofs(concord_proofs::proofs());
+    #[cfg(feature = "systems")]
+    return registry.with_sampled(concord_models::walks);
+    #[cfg(not(feature = "systems"))]
+    light::with_install_hint(registry)
 }
 
-fn parser() -> clap::Command {
-    let parser = NodeArgs::add_to(Command::command());
+fn edit(parser: Command) -> Command {
+    let parser = NodeArgs::add_to(parser);
     #[cfg(not(feature = "systems"))]
     let parser = light::adapt(parser);
     parser
+}
+
+/// Returns the parser with its whole help, for completions and manual pages.
+fn documented_parser(registry: &Registry) -> Command {
+    renamed(program(registry.systems).parser(), &registry.program).display_name(&registry.program)
+}
+
+fn refusal(arguments: &[OsString]) -> Option<String> {
+    let mut words = arguments.iter().skip(1).filter_map(|word| word.to_str());
+    let name = words.find(|word| !matches!(*word, "help" | "man"))?;
+    let feature = missing_feature(name)?;
+    Some(format!(
+        "`{name}` needs the Cargo feature `{feature}`, which this build lacks; \
+         install concord without --no-default-features"
+    ))
 }
 
 /// Returns the Cargo feature that a subcommand needs, if this build lacks it.
@@ -148,59 +189,5 @@ pub fn run(
     arguments: impl IntoIterator<Item = OsString>,
     console: &mut Console<'_>,
 ) -> u8 {
-    run_collected(systems, Vec::from_iter(arguments), console)
-}
-
-// Not generic, so that callers do not compile the command again.
-fn run_collected(systems: &'static [System], args: Vec<OsString>, console: &mut Console<'_>) -> u8 {
-    let mut words = args.iter().skip(1).filter_map(|word| word.to_str());
-    if let Some(name) = words.find(|word| !matches!(*word, "help" | "man"))
-        && let Some(feature) = missing_feature(name)
-    {
-        let message = format!(
-            "`{name}` needs the Cargo feature `{feature}`, which this build lacks; \
-             install concord without --no-default-features"
-        );
-        return refuse(&args, &message, console);
-    }
-    execute(parser(), systems, vec![], args, console, invoke)
-}
-
-fn invoke(invocation: Invocation, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-    #[cfg(not(feature = "systems"))]
-    let registry = &light::with_install_hint(registry);
-    #[cfg(feature = "proofs")]
-    let registry = &registry.with_proofs(concord_proofs::proofs());
-    #[cfg(feature = "systems")]
-    let registry = &registry.with_sampled(concord_models::walks);
-    let Invocation(command, Some(node)) = invocation else {
-        return dispatch(invocation.0, registry, console);
-    };
-    let is_rerun = matches!(command, Command::Inspect(Inspect::Rerun(_)));
-    node.run(is_rerun, registry, console, |registry, console| {
-        dispatch(command, registry, console)
-    })
-}
-
-fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-    let parser = || renamed(parser(), &registry.program).display_name(&registry.program);
-    match command {
-        #[cfg(feature = "systems")]
-        Command::List(list) => list.run(registry, console),
-        Command::Init(init) => init.run(&registry.program, console),
-        Command::Check(check) => check.run(registry, console),
-        #[cfg(feature = "proofs")]
-        Command::Prove(prove) => prove.run(registry, console),
-        Command::Resume(resume) => resume.check()?.run(registry, console),
-        Command::Simulate(simulate) => simulate.run(registry, console),
-        #[cfg(feature = "systems")]
-        Command::Replay(replay) => replay.run(registry, console),
-        Command::Inspect(inspect) => inspect.run(registry, console),
-        #[cfg(feature = "systems")]
-        Command::Report(report) => report.run(registry, console),
-        #[cfg(feature = "nodes")]
-        Command::Nodes(nodes) => nodes.run(console),
-        Command::Completions(completions) => completions.run(parser(), console),
-        Command::Man(man) => man.run(parser(), console),
-    }
+    program(systems).run(&Vec::from_iter(arguments), console)
 }

@@ -3,7 +3,7 @@
 use std::fmt::{self, Write as _};
 use std::ops::RangeInclusive;
 
-use concord_cli::internal::WRITABLE;
+use concord_cli::text::WRITABLE;
 use concord_search::readable::escape;
 
 /// The side length of the plot area. All dimensions are in pixels.

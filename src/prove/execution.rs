@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use concord_checker::borrowed;
 use concord_checker::stateright::Model;
 use concord_search::counterexample::explanation::Explanation;
 use concord_search::counterexample::format::Counterexample;
-use concord_search::model::{self, Bounds, Checkable, Claim, Lane, Mark, MarkKind};
+use concord_search::counterexample::walk::explain_found;
+use concord_search::model::{self, Bounds, Checkable, Claim, Description, Lane, Mark, MarkKind};
 use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -195,7 +195,7 @@ impl Execution {
 
     /// Returns the states and the diagram of a counterexample, with its cause.
     pub(crate) fn explain(&self, found: &Counterexample) -> Option<Explanation> {
-        let mut explanation = borrowed::explain_found(self, found)?;
+        let mut explanation = explain_found(&Description::of(self), found)?;
         let violation = self.violation(self.script());
         explanation.cause = violation.map(|(_, cause)| cause).unwrap_or_default();
         property::statement(&found.property).clone_into(&mut explanation.statement);

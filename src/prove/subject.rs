@@ -1,26 +1,19 @@
 //! Lets the command line run a proof as it runs a model.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::sync::Arc;
 use std::time::Instant;
 
 use concord_checker::engine::{
-    Outcome, PropertyVerdict, Recheck, Reference, Run, Strategy, Suspect,
+    Backend, Case, Outcome, PropertyVerdict, Reference, Run, Strategy, recheck,
 };
-use concord_checker::graph::Drawing;
-use concord_checker::registry::{
-    Budget, Claimed, Named, Property, Subject, Variant, erased_model_with,
-};
-use concord_checker::{Check, borrowed};
+use concord_checker::registry::{Budget, Claimed, Property, Subject, Variant};
 use concord_search::assurance::{Assurance, Comparison};
-use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::{CORRECT, Counterexample};
-use concord_search::counterexample::rerun::{Reproduction, Rerun, Trial};
+use concord_search::counterexample::rerun::{Rerun, replay};
+use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Notice, Observer};
-use concord_search::model::baseline::Peer;
-use concord_search::model::{Bounds, Kind};
-use serde_json::Value as Json;
+use concord_search::model::{Bounds, Description, Kind};
 
 use crate::execution::Execution;
 use crate::proof::Proof;
@@ -34,7 +27,7 @@ const FULL_EFFORT: usize = 50;
 const LISTED: &str = "the caller names a listed variant";
 
 /// A proof with the documentation of its variants.
-struct Registered {
+struct ProofSubject {
     proof: Proof,
     variants: Vec<Variant>,
 }
@@ -44,11 +37,11 @@ impl From<Proof> for Box<dyn Subject> {
         let variants = proof.text.variants.iter();
         let variants = variants.map(|(name, summary, _)| Variant::mutant(name, &[], summary));
         let variants = variants.collect();
-        Box::new(Registered { proof, variants })
+        Box::new(ProofSubject { proof, variants })
     }
 }
 
-impl Registered {
+impl ProofSubject {
     fn proof(&self, variant: Option<&str>) -> Result<Proof, String> {
         let variant = variant.unwrap_or(CORRECT);
         let mut all = [self.proof.clone()]
@@ -58,22 +51,53 @@ impl Registered {
         found.ok_or_else(|| format!("{} has no variant `{variant}`", self.proof.name))
     }
 
-    /// Returns the model of the bounded search, for the commands that need a state space.
-    fn model(&self, variant: Option<&str>) -> Named {
-        let text = self.proof(variant).expect(LISTED).text;
-        let check = move |_| Check::declared(Execution::bounded(&Arc::new(Program::new(&text))));
-        erased_model_with(self.proof.name, check, Vec::new())
-    }
-
     fn execution(&self, recorded: &Counterexample) -> Result<Execution, String> {
         let text = self.proof(Some(&recorded.variant))?.text;
         let program = catch_abort(|| Program::new(&text))?;
         Execution::recorded(program, recorded)
             .ok_or_else(|| "the saved ids or operations do not have the current types".to_owned())
     }
+
+    fn replay(&self, saved: &Saved) -> Rerun {
+        let recorded = &saved.counterexample;
+        let execution = match self.execution(recorded) {
+            Ok(execution) => execution,
+            Err(why) => return Rerun::unusable(why),
+        };
+        let script = execution.script();
+        if let Some((found, cause)) = execution.violation(script)
+            && script.starts_with(found.script())
+            && found.property != recorded.property
+        {
+            let step = found.script().len().checked_sub(1);
+            return Rerun::other_violation(step, found.property, Some(cause));
+        }
+        replay(
+            &Description::of(&execution),
+            recorded,
+            saved.explanation.as_ref(),
+            None,
+        )
+    }
+
+    /// Follows the steps that can no longer be taken, and then proves each variant at most once.
+    fn seek(&self, cases: &mut [Case<'_>], limits: &Limits) {
+        let mut reports = BTreeMap::new();
+        for case in cases.iter_mut().filter(|case| !case.has_replayed) {
+            let recorded = case.recorded;
+            let execution = self.execution(recorded).ok();
+            let followed = execution.and_then(|it| it.violation(it.script()));
+            if followed.is_some_and(|(found, _)| found.property == recorded.property) {
+                case.violated();
+                continue;
+            }
+            let prove = || prover::run(&self.proof(Some(&recorded.variant)).expect(LISTED), limits);
+            conclude(case, reports.entry(&recorded.variant).or_insert_with(prove));
+        }
+    }
 }
 
-impl Subject for Registered {
+impl Subject for ProofSubject {
     fn name(&self) -> &'static str {
         self.proof.name
     }
@@ -100,13 +124,18 @@ impl Subject for Registered {
         Vec::new()
     }
 
-    fn check(
+    fn search(
         &self,
         variant: Option<&str>,
         budget: Budget,
         limits: &Limits,
+        backend: &Backend,
         observer: &dyn Observer,
-    ) -> Outcome {
+    ) -> Result<Outcome, SearchError> {
+        if !matches!(backend, Backend::Memory) {
+            let model = self.name().to_owned();
+            return Err(SearchError::Unsupported { model });
+        }
         let started = Instant::now();
         let mut proof = self.proof(variant).expect(LISTED);
         if budget == Budget::Full {
@@ -124,112 +153,42 @@ impl Subject for Registered {
             assurance.induction = Some(report.induction.clone());
             observer.finished(&assurance);
         }
-        Outcome {
+        Ok(Outcome {
             run: run_of(&proof, &report, started.elapsed().as_secs_f64()),
             counterexamples: Vec::from_iter(report.violation.map(|saved| saved.counterexample)),
             stop: report.stop,
-        }
-    }
-
-    fn rerun(&self, recorded: &Counterexample) -> Rerun {
-        Suspect::rerun(recorded, self.reproduce(recorded, None), &mut |suspects| {
-            self.recheck_all(suspects, &Limits::default())
         })
     }
 
-    fn recheck_all(&self, suspects: &[Suspect<'_>], limits: &Limits) -> Vec<Recheck> {
-        let mut reports = BTreeMap::new();
-        let mut results = Vec::new();
-        for suspect in suspects {
-            let recorded = suspect.recorded;
-            let execution = self.execution(recorded).ok();
-            let followed = execution.and_then(|it| it.violation(it.script()));
-            results.push(if suspect.has_replayed {
-                Recheck::Fixed
-            } else if followed.is_some_and(|(found, _)| found.property == recorded.property) {
-                Recheck::Violated
-            } else {
-                let prove =
-                    || prover::run(&self.proof(Some(&recorded.variant)).expect(LISTED), limits);
-                recheck(
-                    reports.entry(&recorded.variant).or_insert_with(prove),
-                    &recorded.property,
-                )
-            });
+    fn rerun(&self, files: &[&Saved], limits: Option<&Limits>) -> Result<Vec<Rerun>, SearchError> {
+        let mut reruns = Vec::from_iter(files.iter().map(|saved| self.replay(saved)));
+        if let Some(limits) = limits {
+            recheck(files, &mut reruns, &mut |cases| self.seek(cases, limits))?;
         }
-        results
-    }
-
-    fn reproduce(
-        &self,
-        recorded: &Counterexample,
-        explanation: Option<&Explanation>,
-    ) -> Reproduction {
-        let execution = match self.execution(recorded) {
-            Ok(execution) => execution,
-            Err(why) => return Reproduction::unusable(why),
-        };
-        let script = execution.script();
-        let violation = execution.violation(script);
-        match violation.filter(|(found, _)| script.starts_with(found.script())) {
-            Some((found, cause)) if found.property != recorded.property => {
-                Reproduction::OtherViolation {
-                    step: found.script().len().checked_sub(1),
-                    property: found.property.to_owned(),
-                    cause: Some(cause),
-                }
-            }
-            _ => borrowed::reproduce(&execution, recorded, explanation),
-        }
+        Ok(reruns)
     }
 
     fn explain(&self, found: &Counterexample) -> Option<Explanation> {
         self.execution(found).ok()?.explain(found)
     }
-
-    fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Json]) -> Trial {
-        self.model(variant).trial(None, budget, steps)
-    }
-
-    #[expect(deprecated, reason = "the trait requires it")]
-    fn explore(&self, variant: Option<&str>, budget: Budget, address: &str) -> io::Result<()> {
-        self.model(variant).explore(None, budget, address)
-    }
-
-    #[expect(deprecated, reason = "the trait requires it")]
-    fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing {
-        self.model(variant).graph(None, budget, max_states)
-    }
-
-    fn peer(&self, variant: Option<&str>, budget: Budget) -> Peer {
-        self.model(variant).peer(None, budget)
-    }
-
-    fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer {
-        self.model(variant).peer_depth_first(None, budget)
-    }
 }
 
-/// Returns the meaning of a new proof for a saved violation of a property.
-fn recheck(report: &Report, property: &str) -> Recheck {
+/// Records what a new proof means for a saved violation.
+fn conclude(case: &mut Case<'_>, report: &Report) {
     let violated = report
         .violation()
         .map(|saved| &saved.counterexample.property);
     match (violated, report.verdict()) {
-        (Some(violated), _) if violated == property => Recheck::Violated,
-        (Some(violated), _) => {
-            Recheck::Inconclusive(format!("a violation of `{violated}` may hide the bug"))
-        }
-        (None, Verdict::Proved) => Recheck::Fixed,
+        (Some(violated), _) if *violated == case.recorded.property => case.violated(),
+        (Some(violated), _) => case.hidden_by(violated),
+        (None, Verdict::Proved) => {}
         // Every method that can find a counterexample has run.
-        (None, Verdict::NotInductive) => {
-            Recheck::NotFound("the executions of a new proof attempt".to_owned())
-        }
-        (None, _) => Recheck::Inconclusive(
+        (None, Verdict::NotInductive) => case.not_found_in("the executions of a new proof attempt"),
+        (None, _) => case.doubt(
             report
                 .error
-                .clone()
-                .unwrap_or_else(|| "the proof has no verdict".to_owned()),
+                .as_deref()
+                .unwrap_or("the proof has no verdict"),
         ),
     }
 }

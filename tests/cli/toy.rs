@@ -1,11 +1,12 @@
 //! Toy models of tanks that are filled and drained. Each gives `concord check` a different outcome.
 
-#![expect(deprecated, reason = "covers `Family`")]
-
+use concord_checker::Check;
 use concord_checker::registry::{
-    Budget, Family, NotExpressible, Origin, Property, Status, Subject, System, Variant,
+    Budget, Named, NotExpressible, Origin, Status, Subject, System, Variant, VariantOf, model_with,
 };
-use concord_search::model::{Bounds, Checkable, Claim, Fairness, Goal, Mark, MarkKind};
+use concord_search::model::{
+    Bounds, Checkable, Claim, Fairness, Goal, Mark, MarkKind, Stated, claims,
+};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -52,152 +53,96 @@ const fn system(name: &'static str, models: fn() -> Vec<Box<dyn Subject>>) -> Sy
     }
 }
 
-fn guarded() -> Family<Tanks> {
-    Family {
-        name: "tank/guarded",
-        properties: properties(),
-        faults: vec![NO_GUARD, UNFAIR],
-        build: build_guarded,
-    }
+/// Registers the model that `build` returns for a budget.
+fn tanks(name: &'static str, build: fn(Budget) -> Tanks, variants: Vec<VariantOf<Tanks>>) -> Named {
+    let check = move |budget| Check::declared(build(budget)).documented(Tanks::stated);
+    model_with(name, check, variants)
 }
 
-fn build_guarded(variant: Option<&str>, budget: Budget) -> Tanks {
+fn sized(budget: Budget) -> Tanks {
     let tanks = match budget {
         Budget::Quick => 2,
         Budget::Full => 3,
     };
-    let correct = Tanks { tanks, ..CORRECT };
-    match variant {
-        Some("no_guard") => Tanks {
-            is_guarded: false,
-            ..correct
-        },
-        Some("unfair") => Tanks {
-            is_fair: false,
-            ..correct
-        },
-        _ => correct,
-    }
+    Tanks { tanks, ..CORRECT }
 }
 
-fn changed() -> Family<Tanks> {
-    Family {
-        faults: vec![NO_GUARD],
-        build: |variant, budget| Tanks {
-            capacity: 4,
-            ..build_guarded(variant, budget)
-        },
-        ..guarded()
-    }
+fn no_guard() -> VariantOf<Tanks> {
+    VariantOf::new(NO_GUARD, |model: &mut Tanks| model.is_guarded = false)
 }
 
-fn leaky() -> Family<Tanks> {
-    Family {
-        name: "leaky/tank",
-        properties: properties(),
-        faults: vec![Variant {
-            name: "harmless",
-            origin: Origin::Mutant,
-            status: None,
-            ..NO_GUARD
-        }],
-        build: |_, _| CORRECT,
-    }
+fn guarded() -> Named {
+    let unfair = VariantOf::new(UNFAIR, |model: &mut Tanks| model.is_fair = false);
+    tanks("tank/guarded", sized, vec![no_guard(), unfair])
 }
 
-fn broken() -> Family<Tanks> {
-    Family {
-        name: "broken/tank",
-        properties: properties(),
-        faults: vec![],
-        build: |_, _| Tanks {
-            is_guarded: false,
-            is_fair: false,
-            ..CORRECT
-        },
-    }
+fn changed() -> Named {
+    let build = |budget| Tanks {
+        capacity: 4,
+        ..sized(budget)
+    };
+    tanks("tank/guarded", build, vec![no_guard()])
 }
 
-fn silent() -> Family<Tanks> {
-    Family {
-        name: "silent/tank",
-        properties: properties(),
-        faults: vec![],
-        build: |_, _| Tanks {
-            steams: true,
-            tanks: 0,
-            ..CORRECT
-        },
-    }
+fn leaky() -> Named {
+    let harmless = Variant {
+        name: "harmless",
+        origin: Origin::Mutant,
+        status: None,
+        ..NO_GUARD
+    };
+    tanks(
+        "leaky/tank",
+        |_| CORRECT,
+        vec![VariantOf::new(harmless, |_| ())],
+    )
 }
 
-fn big() -> Family<Tanks> {
-    Family {
-        name: "big/tanks",
-        properties: properties(),
-        faults: vec![],
-        build: |_, _| Tanks {
-            tanks: 12,
-            capacity: 9,
-            ..CORRECT
-        },
-    }
+fn broken() -> Named {
+    let build = |_| Tanks {
+        is_guarded: false,
+        is_fair: false,
+        ..CORRECT
+    };
+    tanks("broken/tank", build, Vec::new())
 }
 
-fn panicking() -> Family<Tanks> {
-    Family {
-        name: "panicking/tank",
-        properties: properties(),
-        faults: vec![],
-        build: |_, _| Tanks {
-            panics: true,
-            ..CORRECT
-        },
-    }
+fn silent() -> Named {
+    let build = |_| Tanks {
+        steams: true,
+        tanks: 0,
+        ..CORRECT
+    };
+    tanks("silent/tank", build, Vec::new())
 }
 
-fn odd() -> Family<Tanks> {
-    Family {
-        name: "odd/tank",
-        properties: properties(),
-        faults: vec![NO_GUARD],
-        build: |variant, budget| Tanks {
-            is_odd: true,
-            ..build_guarded(variant, budget)
-        },
-    }
+fn big() -> Named {
+    let build = |_| Tanks {
+        tanks: 12,
+        capacity: 9,
+        ..CORRECT
+    };
+    tanks("big/tanks", build, Vec::new())
 }
 
-fn pair_of(name: &'static str) -> Family<Tanks> {
-    Family {
-        name,
-        properties: properties(),
-        faults: vec![],
-        build: |_, _| CORRECT,
-    }
+fn panicking() -> Named {
+    let build = |_| Tanks {
+        panics: true,
+        ..CORRECT
+    };
+    tanks("panicking/tank", build, Vec::new())
 }
 
-fn properties() -> Vec<Property> {
-    vec![
-        Property {
-            name: "never_overflows",
-            id: Some("TNK-S1"),
-            statement: "No tank holds more than its capacity.",
-            witness: Some("is_full"),
-        },
-        Property {
-            name: "is_full",
-            id: None,
-            statement: "A tank is full.",
-            witness: None,
-        },
-        Property {
-            name: "gets_water",
-            id: Some("TNK-L1"),
-            statement: "Some tank gets water.",
-            witness: None,
-        },
-    ]
+fn odd() -> Named {
+    let build = |budget| Tanks {
+        is_odd: true,
+        ..sized(budget)
+    };
+    tanks("odd/tank", build, vec![no_guard()])
+}
+
+fn pair_of(name: &'static str) -> Named {
+    tanks(name, |_| CORRECT, Vec::new())
 }
 
 const NO_GUARD: Variant = Variant {
@@ -329,6 +274,12 @@ impl Checkable for Tanks {
     }
 
     fn claims(&self) -> Vec<Claim<Self>> {
+        claims(self.stated())
+    }
+}
+
+impl Tanks {
+    fn stated(&self) -> Vec<Stated<Self>> {
         let fairness = match self.is_fair {
             true => Fairness {
                 weak: &["fill"],
@@ -336,28 +287,25 @@ impl Checkable for Tanks {
             },
             false => Fairness::default(),
         };
-        let safe = Fairness::default();
-        let mut claims = vec![
-            Claim {
-                name: "never_overflows",
-                goal: Goal::Always(|model: &Tanks, levels: &Vec<u8>| {
-                    levels.iter().all(|l| *l <= model.capacity)
-                }),
-                fairness: safe,
-            },
-            Claim {
-                name: "is_full",
-                goal: Goal::Sometimes(|model: &Tanks, levels: &Vec<u8>| {
-                    levels.contains(&model.capacity)
-                }),
-                fairness: safe,
-            },
-        ];
-        claims.push(Claim {
+        let never_overflows =
+            Claim::always("never_overflows", |model: &Tanks, levels: &Vec<u8>| {
+                levels.iter().all(|level| *level <= model.capacity)
+            });
+        let is_full = Claim::sometimes("is_full", |model: &Tanks, levels: &Vec<u8>| {
+            levels.contains(&model.capacity)
+        });
+        let gets_water = Claim {
             name: "gets_water",
             goal: Goal::Eventually(|_, levels: &Vec<u8>| levels.iter().any(|level| *level > 0)),
             fairness,
-        });
-        claims
+        };
+        vec![
+            never_overflows
+                .stated("No tank holds more than its capacity.")
+                .id("TNK-S1")
+                .witness("is_full"),
+            is_full.stated("A tank is full."),
+            gets_water.stated("Some tank gets water.").id("TNK-L1"),
+        ]
     }
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use concord_cli::prove_command_with;
+use concord_cli::check::prove::command_with;
 use concord_prove::Proof;
 use serde_json::Value;
 
@@ -15,7 +15,7 @@ use crate::types::counter::{self, Counter};
 #[track_caller]
 pub(crate) fn command(proof: Proof, arguments: &str, code: u8) -> String {
     let text = run_with("counters", arguments, code, |words, console| {
-        prove_command_with([proof], words, console)
+        command_with([proof], words, console)
     });
     anstream::adapter::strip_str(&text).to_string()
 }

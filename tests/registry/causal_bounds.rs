@@ -6,6 +6,8 @@ use concord_checker::registry::{Budget, Subject};
 use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::limits::Limits;
 
+use crate::runs::replay;
+
 fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
     let mut models = SYSTEMS.iter().flat_map(|system| (system.models)());
     let mut model = models.find(|model| model.name() == name).unwrap();
@@ -28,17 +30,11 @@ fn a_counterexample_with_identical_added_calls_still_reruns() {
     );
     let mut saved = outcome.counterexamples[0].clone();
     let current = model("stats/documented", &[]);
-    assert_ne!(
-        current.reproduce(&saved, None).verdict(),
-        RerunVerdict::Confirmed
-    );
+    assert_ne!(replay(&*current, &saved).verdict, RerunVerdict::Confirmed);
     for bound in ["backups", "deaths", "one_way_links", "restarts"] {
         saved.bounds.remove(bound).unwrap();
     }
-    assert_eq!(
-        current.reproduce(&saved, None).verdict(),
-        RerunVerdict::Confirmed
-    );
+    assert_eq!(replay(&*current, &saved).verdict, RerunVerdict::Confirmed);
 }
 
 #[test]

@@ -1,16 +1,17 @@
 //! The tests that every system gets in a module of its own.
 
-use concord_checker::engine::{Run, Walks};
+use concord_checker::engine::{Backend, Run, Walks};
 use concord_checker::registry::{Budget, CheckOptions, System};
 use concord_distributed::Process;
 use concord_logs::conformance::{Cases, Log};
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::{Reproduction, Trial};
+use concord_search::counterexample::rerun::RerunKind;
+use concord_search::counterexample::walk::walk;
 use concord_search::disk::Disk;
 use concord_search::limits::Limits;
 use concord_search::model::{Kind, Verdict};
 
-use crate::runs::{Checked, checked, correct, counterexamples, limits, samples, targets};
+use crate::runs::{Checked, checked, correct, counterexamples, limits, replay, samples, targets};
 pub(crate) use crate::second_opinion::stateright_finds_the_same_states_and_verdicts;
 
 /// Declares a module for each system, with a test for each function of this file. The compiler reports a function
@@ -123,13 +124,8 @@ pub(crate) fn counterexamples_take_at_least_two_steps(system: &System) {
 
 pub(crate) fn counterexamples_are_confirmed(system: &System) {
     for (checked, found) in counterexamples(system) {
-        let reproduction = checked.subject.reproduce(found, None);
-        assert_eq!(
-            reproduction,
-            Reproduction::Confirmed,
-            "{}",
-            found.file_name()
-        );
+        let kind = replay(&*checked.subject, found).kind;
+        assert_eq!(kind, RerunKind::Confirmed, "{}", found.file_name());
     }
 }
 
@@ -138,17 +134,22 @@ pub(crate) fn counterexamples_survive_a_round_trip_through_json(system: &System)
         let text = serde_json::to_string(found).expect("counterexamples have a JSON form");
         let read: Counterexample = serde_json::from_str(&text).expect("and are read from it");
         assert_eq!(&read, found);
-        assert_eq!(checked.subject.rerun(&read).exit_code(), 0);
+        assert_eq!(replay(&*checked.subject, &read).exit_code(), 0);
     }
 }
 
 /// The seeded bug causes each counterexample: on the correct model, its actions are disabled or violate nothing.
 pub(crate) fn counterexamples_are_harmless_on_the_correct_model(system: &System) {
     for (checked, found) in counterexamples(system) {
-        let trial = checked.subject.trial(None, Budget::Quick, &found.actions());
         let name = found.file_name();
-        assert!(trial.is_harmless(), "{name}: {trial:?}");
-        assert!(!matches!(trial, Trial::Unknown { .. }), "{name}: {trial:?}");
+        let model = checked.subject.state_space(None, Budget::Quick);
+        let model = model.expect("it is a model").guarded();
+        for beginning in 0..model.initial().len() {
+            match walk(&model, beginning, &found.actions()) {
+                Ok(walk) => assert_eq!(walk.violations, [], "{name}"),
+                Err(why) => assert!(why.contains("is not possible"), "{name}: {why}"),
+            }
+        }
     }
 }
 
@@ -204,7 +205,7 @@ pub(crate) fn disk_search_matches_in_memory_search(system: &System) {
     } in samples(system, 1_000)
     {
         let disk = Disk::temporary().spill_at(outcome.run.states / 20);
-        let spilled = subject.check_on_disk(*variant, Budget::Quick, &limits, &disk, &());
+        let spilled = subject.search(*variant, Budget::Quick, &limits, &Backend::Disk(disk), &());
         let spilled = spilled.unwrap_or_else(|error| panic!("{}: {error}", outcome.run.name()));
         assert_eq!(fixed(&spilled.run), fixed(&outcome.run));
         assert_eq!(spilled.counterexamples, outcome.counterexamples);
@@ -223,11 +224,11 @@ pub(crate) fn distributed_search_matches_single_process_search(system: &System) 
                     ..
                 } in samples(system, 1_000)
                 {
-                    let shared = subject.check_distributed(
+                    let shared = subject.search(
                         *variant,
                         Budget::Quick,
                         &limits(1),
-                        &process,
+                        &Backend::Distributed(process.clone()),
                         &(),
                     );
                     let shared =

@@ -5,11 +5,11 @@ use concord::models::invariants::{self, Counter, Event, Invariants, View};
 use concord_checker::engine::{Outcome, Walks};
 use concord_checker::registry::{Budget, Subject as _};
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::Reproduction;
+use concord_search::counterexample::rerun::RerunKind;
 use concord_search::limits::Limits;
 use concord_search::model::Verdict;
 
-use crate::runs::{check, limits};
+use crate::runs::{check, limits, replay};
 
 fn search(model: &Named, max_states: usize) -> Outcome {
     let limits = Limits {
@@ -72,8 +72,8 @@ fn violations_are_shrunk_and_replay_only_while_the_invariant_fails() {
         let text = serde_json::to_string(&outcome.counterexamples[0]).expect("it has a JSON form");
         let found: Counterexample = serde_json::from_str(&text).expect("it is read from that");
         assert!(found.steps.len() <= 12, "{text}");
-        assert_eq!(model.reproduce(&found, None), Reproduction::Confirmed);
-        assert_ne!(excused.reproduce(&found, None), Reproduction::Confirmed);
+        assert_eq!(replay(&model, &found).kind, RerunKind::Confirmed);
+        assert_ne!(replay(&excused, &found).kind, RerunKind::Confirmed);
         let cause = model.explain(&found).expect("it replays").cause;
         assert!(cause.contains(", previously {/"), "{cause}");
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use concord::models::SYSTEMS;
-use concord_checker::registry::{ListedModel, Listing, Status, Variant};
+use concord_checker::registry::{DECLARED, ListedModel, Listing, Status, Variant};
 use concord_search::model::Bounds;
 use serde_json::Value;
 
@@ -65,7 +65,7 @@ fn variant_line(variant: &Variant) -> String {
 #[test]
 fn model_list_matches_snapshot() {
     let mut lines = Vec::new();
-    for system in Listing::of(SYSTEMS).systems {
+    for system in Listing::of(SYSTEMS, DECLARED).systems {
         for model in &system.models {
             lines.push(model_line(model));
             lines.extend(property_lines(model));

@@ -33,7 +33,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use concord::models::SYSTEMS;
-use concord_checker::registry::{Budget, Listing, Subject};
+use concord_checker::engine::shape;
+use concord_checker::registry::{Budget, DECLARED, Listing, Subject};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Kind;
 use mimalloc::MiMalloc;
@@ -175,7 +176,7 @@ fn every_property_is_violated_by_a_variant_or_a_patch() {
 fn every_property_is_checked_and_documented() {
     let presets = models().filter(|model| is_preset(&**model));
     let presets = BTreeSet::from_iter(presets.map(|model| model.name()));
-    for system in Listing::of(SYSTEMS).systems {
+    for system in Listing::of(SYSTEMS, DECLARED).systems {
         let variants_violating = |name: &str| {
             let properties = system.models.iter().flat_map(|model| &model.properties);
             let named = properties.filter(|property| property.name == name);
@@ -297,7 +298,10 @@ fn every_defect_of_the_specs_is_accounted_for() {
 #[ignore = "long"]
 fn graphs_match_snapshot() {
     let shapes: BTreeMap<&str, String> = models()
-        .map(|subject| (subject.name(), subject.shape(None, Budget::Quick)))
+        .map(|subject| {
+            let model = subject.state_space(None, Budget::Quick);
+            (subject.name(), shape(&model.expect("it is a model")))
+        })
         .collect();
     insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
         insta::assert_json_snapshot!("graphs", shapes);

@@ -3,11 +3,11 @@
 use concord::models::{SYSTEMS, walks};
 use concord_checker::engine::Walks;
 use concord_checker::registry::{Budget, Subject};
-use concord_search::counterexample::rerun::Reproduction;
+use concord_search::counterexample::rerun::RerunKind;
 use concord_search::limits::Limits;
 use concord_search::model::Verdict;
 
-use crate::runs::{check, limits};
+use crate::runs::{check, limits, replay};
 
 fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
     let sampled = SYSTEMS.iter().filter_map(walks).map(Into::into);
@@ -90,7 +90,7 @@ fn counterexamples_of_larger_clusters_replay() {
     let found = &outcome.counterexamples[0];
     assert_eq!(found.bounds["replicas"], 4);
     assert_eq!(
-        model("counter/relay", &[]).reproduce(found, None),
-        Reproduction::Confirmed
+        replay(&*model("counter/relay", &[]), found).kind,
+        RerunKind::Confirmed
     );
 }

@@ -5,16 +5,14 @@ use std::io;
 
 use concord::cli::{Console, exit, run};
 use concord::models::SYSTEMS;
-use concord_checker::engine::Outcome;
-use concord_checker::graph::Drawing;
+use concord_checker::engine::{Backend, Outcome};
 use concord_checker::registry::{Budget, Claimed, Property, Subject, System, Variant};
-use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::{Rerun, Trial};
+use concord_search::counterexample::rerun::Rerun;
+use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Observer};
 use concord_search::model::Bounds;
-use concord_search::model::baseline::Peer;
-use serde_json::Value;
 
 use crate::runs::{check, checked};
 
@@ -38,30 +36,34 @@ const fn cached<const INDEX: usize>() -> System {
     }
 }
 
-/// A model whose `check` returns the outcome from [`checked`].
+/// A model whose search returns the outcome from [`checked`].
 struct Cached(Box<dyn Subject>);
 
-#[allow(deprecated, reason = "the trait requires these methods")]
 impl Subject for Cached {
-    fn check(
+    fn search(
         &self,
         variant: Option<&str>,
         budget: Budget,
         limits: &Limits,
+        _: &Backend,
         _: &dyn Observer,
-    ) -> Outcome {
+    ) -> Result<Outcome, SearchError> {
         assert_eq!(budget, Budget::Quick);
         let mut runs = SYSTEMS.iter().flat_map(checked);
         let run = runs.find(|run| run.subject.name() == self.name() && run.variant == variant);
-        match run {
+        Ok(match run {
             Some(run) => run.outcome.clone(),
             // Only the full suite shares every run.
             None => check(&*self.0, variant, limits),
-        }
+        })
     }
 
     fn name(&self) -> &'static str {
         self.0.name()
+    }
+
+    fn summary(&self) -> &'static str {
+        self.0.summary()
     }
 
     fn bounds(&self, budget: Budget) -> Bounds {
@@ -80,32 +82,12 @@ impl Subject for Cached {
         self.0.claims(variant, budget)
     }
 
-    fn rerun(&self, recorded: &Counterexample) -> Rerun {
-        self.0.rerun(recorded)
+    fn rerun(&self, files: &[&Saved], recheck: Option<&Limits>) -> Result<Vec<Rerun>, SearchError> {
+        self.0.rerun(files, recheck)
     }
 
     fn explain(&self, found: &Counterexample) -> Option<Explanation> {
         self.0.explain(found)
-    }
-
-    fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Value]) -> Trial {
-        self.0.trial(variant, budget, steps)
-    }
-
-    fn explore(&self, variant: Option<&str>, budget: Budget, address: &str) -> io::Result<()> {
-        self.0.explore(variant, budget, address)
-    }
-
-    fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing {
-        self.0.graph(variant, budget, max_states)
-    }
-
-    fn peer(&self, variant: Option<&str>, budget: Budget) -> Peer {
-        self.0.peer(variant, budget)
-    }
-
-    fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer {
-        self.0.peer_depth_first(variant, budget)
     }
 }
 

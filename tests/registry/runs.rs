@@ -6,6 +6,7 @@ use concord::models::SYSTEMS;
 use concord_checker::engine::Outcome;
 use concord_checker::registry::{Budget, Subject, System, Variant};
 use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::Rerun;
 use concord_search::limits::Limits;
 use concord_search::model::Kind;
 use serde_json::Value;
@@ -34,6 +35,12 @@ pub(crate) struct Checked {
 /// Checks a model at the quick bounds.
 pub(crate) fn check(subject: &dyn Subject, variant: Option<&str>, limits: &Limits) -> Outcome {
     subject.check(variant, Budget::Quick, limits, &())
+}
+
+/// Replays a counterexample without seeking other steps.
+pub(crate) fn replay(subject: &dyn Subject, found: &Counterexample) -> Rerun {
+    let reruns = subject.rerun(&[&found.clone().into()], None);
+    reruns.expect("the model passes the audit").remove(0)
 }
 
 pub(crate) fn limits(threads: usize) -> Limits {

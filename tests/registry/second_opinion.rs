@@ -1,8 +1,9 @@
 //! Compares each search with stateright's own checker: one model of each system by default, and all in the full suite.
 
 use concord_checker::engine::Run;
-use concord_checker::registry::{Budget, Subject, System};
+use concord_checker::registry::{Budget, Subject, System, baseline};
 use concord_search::model::Kind;
+use concord_search::model::baseline::Traversal;
 
 use crate::runs::{Checked, check, correct, limits};
 
@@ -54,7 +55,10 @@ fn smaller(system: &System, name: &str) -> Option<Box<dyn Subject>> {
 
 fn compare(subject: &dyn Subject, run: &Run) {
     let name = run.name();
-    let theirs = subject.peer(None, Budget::Quick);
+    let model = subject
+        .state_space(None, Budget::Quick)
+        .expect("it is a model");
+    let theirs = baseline(model, Traversal::BreadthFirst { threads: 1 });
     println!("{name}: stateright finds {} states", theirs.states);
     assert!(run.complete, "{name}");
     assert_eq!(theirs.states, run.states, "{name}");

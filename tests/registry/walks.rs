@@ -4,9 +4,9 @@ use concord::models::{SYSTEMS, counter, walks};
 use concord_checker::engine::{Judgement, Walks};
 use concord_checker::registry::{Budget, Subject as _, System};
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::{Reproduction, Rerun};
+use concord_search::counterexample::rerun::RerunKind;
 
-use crate::runs::limits;
+use crate::runs::{limits, replay};
 
 #[test]
 fn walks_settle_without_a_violation_on_any_number_of_threads() {
@@ -46,8 +46,8 @@ fn findings_of_walks_rerun_only_on_their_variants() {
             let text = serde_json::to_string(found).expect("it has a JSON form");
             let read: Counterexample = serde_json::from_str(&text).expect("it is read from that");
             assert_eq!(
-                model.reproduce(&read, None),
-                Reproduction::Confirmed,
+                replay(&model, &read).kind,
+                RerunKind::Confirmed,
                 "{variant}"
             );
             assert_ne!(
@@ -59,8 +59,7 @@ fn findings_of_walks_rerun_only_on_their_variants() {
                 variant: "correct".to_owned(),
                 ..read
             };
-            let replay = Rerun::from(model.reproduce(&correct, None));
-            assert_eq!(replay.exit_code(), 1, "{variant}");
+            assert_eq!(replay(&model, &correct).exit_code(), 1, "{variant}");
         }
     }
 }

@@ -1,13 +1,11 @@
 //! Measures the checker's cost per state as the state space grows.
 
-#![expect(deprecated, reason = "measures the search without the audit")]
-
 use std::hint::black_box;
 
 use classics::grid::Grid;
-use concord_checker::borrowed::check;
-use concord_checker::engine::Job;
+use concord_checker::engine::{Backend, Job, search_unaudited};
 use concord_search::limits::Limits;
+use concord_search::model::Description;
 use criterion::{BenchmarkId, Throughput};
 
 use super::Criterion;
@@ -39,7 +37,9 @@ pub(crate) fn grown(criterion: &mut Criterion) {
             BenchmarkId::new("state of a search, by states", size),
             |b| {
                 b.iter(|| {
-                    let run = check(black_box(&grid), JOB, &limits, &()).run;
+                    let model = Description::of(black_box(&grid));
+                    let outcome = search_unaudited(&model, JOB, &limits, &Backend::Memory, &());
+                    let run = outcome.expect("the search is in memory").run;
                     assert_eq!(run.states as u64, states);
                 });
             },

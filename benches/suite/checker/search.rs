@@ -4,10 +4,11 @@ use std::str::FromStr;
 
 use concord::Check;
 use concord::advanced::Disk;
-use concord_checker::engine::Judgement;
-use concord_checker::registry::{Budget, Reduction, Subject, resolve};
+use concord_checker::engine::{Backend, Judgement};
+use concord_checker::registry::{Budget, DECLARED, Reduction, Subject, baseline, resolve};
 use concord_search::limits::Limits;
 use concord_search::model::Searchable;
+use concord_search::model::baseline::Traversal;
 use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
 use stateright::Checker;
@@ -100,7 +101,7 @@ impl Search {
 
     /// Searches a built-in model without its liveness properties, which stateright cannot check.
     pub(crate) fn built_in(self, name: &str, budget: Budget) -> usize {
-        let targets = resolve(concord::models::SYSTEMS, name);
+        let targets = resolve(concord::models::SYSTEMS, DECLARED, name);
         let target = targets.and_then(|targets| targets.into_iter().next());
         let mut subject = target.expect("the model is in the registry").subject;
         let reduced = subject.reduce(Reduction::SafetyOnly, budget);
@@ -127,11 +128,16 @@ impl Search {
             memory: self.memory(),
             ..Limits::default()
         };
+        let stateright = |traversal| {
+            let model = subject.state_space(None, budget);
+            baseline(model.expect("it is a model"), traversal).states
+        };
+        let threads = self.threads;
         let outcome = match (self.engine, self.disk()) {
-            (Engine::Bfs, _) => return subject.peer_with(None, budget, self.threads).states,
-            (Engine::Dfs, _) => return subject.peer_depth_first(None, budget).states,
+            (Engine::Bfs, _) => return stateright(Traversal::BreadthFirst { threads }),
+            (Engine::Dfs, _) => return stateright(Traversal::DepthFirst),
             (_, Some((disk, _directory))) => subject
-                .check_on_disk(None, budget, &limits, &disk, &())
+                .search(None, budget, &limits, &Backend::Disk(disk), &())
                 .expect("the disk is writable"),
             (_, None) => subject.check(None, budget, &limits, &()),
         };

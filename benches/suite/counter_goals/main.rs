@@ -5,9 +5,9 @@ mod goals;
 
 use std::io::Cursor;
 
-use concord::models::counter::workload::trace;
 use concord::systems::counter::replay::replay;
 use concord::systems::replay::Outcome;
+use concord_model_definitions::counter::workload::trace;
 use criterion::{Throughput, criterion_group};
 use serde_json::Value;
 

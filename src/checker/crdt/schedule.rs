@@ -1,6 +1,6 @@
 //! Runs single executions of a replicated type, chosen by a property test or a fuzzer.
 
-use concord_search::counterexample::format::{CORRECT, Counterexample, Origin};
+use concord_search::counterexample::format::{CORRECT, Origin};
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Limits};
 use concord_search::model::Checkable as _;
@@ -79,7 +79,7 @@ pub(super) fn replay(model: &ConvergenceModel, schedule: &Schedule) -> Result<()
         let path = shrinker.shrink(&indices)?.path;
         description.violates(index, path.last()).then_some(())?;
         let property = &description.properties[index];
-        let found = Counterexample::new(&description, &origin, property, &path, None);
+        let found = origin.counterexample(&description, property, &path, None);
         Violation::new(model, &description, found)
     };
     Err(violation().unwrap_or_else(|| refuse("the type is not deterministic")))

@@ -6,7 +6,7 @@ use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 
 /// The search backend: in memory, on disk or distributed.
-pub(crate) enum Backend {
+pub enum Backend {
     Memory,
     Disk(Disk),
     #[cfg(feature = "distributed")]

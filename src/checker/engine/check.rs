@@ -123,7 +123,7 @@ impl<M: Model + 'static> Check<M> {
 
     /// Starts a check like [`Check::declared`], but compiles only the model's code that a search calls.
     ///
-    /// The check cannot run by itself. Pass it to `concord::advanced::Precompiled`, which adds the rest.
+    /// The check cannot run by itself. It is for the built-in models, whose registry adds the rest.
     #[must_use]
     pub fn precompiled(model: M) -> Self
     where

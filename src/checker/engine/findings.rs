@@ -156,8 +156,9 @@ impl Finding {
     /// Returns the property's path in the saved counterexample format, or `None` if it has no path.
     pub(crate) fn record(&self, model: &Description<'_>, job: Job<'_>) -> Option<Counterexample> {
         let path = self.path.as_ref()?;
-        let mut found =
-            Counterexample::new(model, &job.origin(), &self.property, path, self.cycle_start);
+        let mut found = job
+            .origin()
+            .counterexample(model, &self.property, path, self.cycle_start);
         if let Some(discovery) = self.discovery {
             discovery.record(&mut found);
         }

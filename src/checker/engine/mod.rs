@@ -14,7 +14,7 @@ pub(crate) mod findings;
 pub(crate) mod plan;
 pub(crate) mod report;
 pub(crate) mod run;
-pub(crate) mod shape;
+mod shape;
 pub(crate) mod simulation;
 mod slow_property;
 mod symmetry;
@@ -24,24 +24,44 @@ pub(crate) mod vacuity;
 
 use concord_search::counterexample::explanation::Explanation;
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::Reproduction;
+use concord_search::counterexample::rerun::{self, Rerun};
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Observer};
 use concord_search::model::Description;
 
+pub use backend::Backend;
 pub use findings::{Job, Outcome};
 pub use plan::OpenCheck;
 pub use report::{Judgement, PropertyVerdict, Reference, Report, Run, Strategy};
-pub use simulation::recheck::{Recheck, Suspect};
+pub use shape::shape;
+pub use simulation::recheck::{Case, recheck};
 pub use simulation::{Coverage, Simulated, Walks};
 
+/// Runs one search and nothing else, for the tests and benchmarks of the engine. Unlike [`Check`](crate::Check), it does
+/// not audit the determinism of a model from [`Description::of`], or turn its panics into counterexamples.
+///
+/// # Errors
+///
+/// As [`Check::run_on_disk`](crate::Check::run_on_disk). Errors of a search in memory are part of its outcome.
+pub fn search_unaudited(
+    model: &Description<'_>,
+    job: Job<'_>,
+    limits: &Limits,
+    backend: &Backend,
+    observer: &dyn Observer,
+) -> Result<Outcome, SearchError> {
+    run::Search::new(job, limits, observer).outcome(model, backend)
+}
+
 /// Replays a counterexample on a model. It may also be the prefix of a log that the model rejected.
-pub(crate) fn reproduce(
+pub(crate) fn replay(
     model: &Description<'_>,
     recorded: &Counterexample,
     explanation: Option<&Explanation>,
-) -> Reproduction {
+) -> Rerun {
     #[cfg(feature = "logs")]
     let explains = Some(concord_logs::conformance::is_explained as _);
     #[cfg(not(feature = "logs"))]
     let explains = None;
-    concord_search::counterexample::rerun::reproduce(model, recorded, explanation, explains)
+    rerun::replay(model, recorded, explanation, explains)
 }

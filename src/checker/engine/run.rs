@@ -6,14 +6,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use concord_search::assurance::{Assurance, Comparison};
 use concord_search::bfs::{Explored, SearchContext};
 use concord_search::counterexample::explanation::Saved;
-use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::path::Path;
 use concord_search::counterexample::walk::explain_violation;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::identifier::restarting;
 use concord_search::invalid::{panic_message, refusal};
-use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
+use concord_search::limits::{Clock, Limits, Notice, Observer, Provisional, Stop};
 use concord_search::liveness::{Answer, Lasso};
 use concord_search::lookahead::{MAX_GRAPH_STATES, Speculation};
 use concord_search::model::{
@@ -571,12 +570,12 @@ fn announce(
             .spurious(property, &path.states, &path.actions, None)
             .is_none()
     {
-        let counterexample = Counterexample::new(model, &job.origin(), property, &path, None);
+        let counterexample = job.origin().counterexample(model, property, &path, None);
         let saved = Saved {
             explanation: Some(explain_violation(model, &path, &counterexample)),
             counterexample,
         };
-        observer.notice(&Notice::Violated(saved.provisional(0)));
+        observer.notice(&Notice::Violated(Provisional::of(&saved, 0)));
         let text = |action| readable::visible(&model.describe(action));
         let steps: Vec<_> = path.actions.iter().map(text).collect();
         observer.violated(property.doc.name, &steps);

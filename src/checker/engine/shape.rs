@@ -9,8 +9,11 @@ use concord_search::model::Description;
 use concord_search::pool::ThreadPool;
 use sha2::{Digest as _, Sha256};
 
-/// Returns a digest of the model's state graph; see [`crate::borrowed::shape`].
-pub(crate) fn shape(model: &Description<'_>) -> String {
+/// Returns a digest of the state graph: the kind and target of every transition in breadth-first order, and the first
+/// state that decides each safety property.
+///
+/// It depends neither on the platform nor on how states are represented, so it changes only with the model's meaning.
+pub fn shape(model: &Description<'_>) -> String {
     restarting(|| search(model))
 }
 

@@ -108,12 +108,12 @@ impl Picture {
 #[cfg(test)]
 mod tests {
     use super::super::drawing::{Drawing, Node};
+    use super::super::picture::Pictured;
     use super::*;
 
     /// Returns a test graph whose last node is the initial one, as in a graph of strongly connected components.
     fn picture(nodes: usize, text: &str, edges: impl Iterator<Item = (usize, usize)>) -> Picture {
         let node = |at| Node {
-            digest: text.to_owned(),
             text: String::new(),
             is_initial: at == nodes - 1,
         };
@@ -122,11 +122,20 @@ mod tests {
             to,
             text: text.to_owned(),
         });
-        Picture::from(Drawing {
+        let drawing = Drawing {
             nodes: (0..nodes).map(node).collect(),
             edges: edges.collect(),
             is_cut: false,
-        })
+        };
+        let state = Pictured {
+            label: text.to_owned(),
+            violated: Vec::new(),
+        };
+        Picture {
+            drawing,
+            states: vec![state; nodes],
+            condensed: None,
+        }
     }
 
     fn chain(edges: usize, text: &str) -> Picture {

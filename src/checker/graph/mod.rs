@@ -1,9 +1,9 @@
 //! State spaces as graphs and drawings.
 
-pub(crate) mod drawing;
+mod drawing;
 mod flowchart;
-pub(crate) mod picture;
+mod picture;
 pub(crate) mod reachable;
 
 pub use drawing::{Drawing, Edge, Node};
-pub use picture::{Picture, Pictured};
+pub use picture::{Picture, Pictured, picture};

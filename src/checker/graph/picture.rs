@@ -14,7 +14,7 @@ use super::reachable::Reached;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Picture {
-    /// The states' digests and full texts, and the transitions.
+    /// The states' full texts, and the transitions.
     pub drawing: Drawing,
     /// The label of each node of the drawing.
     pub states: Vec<Pictured>,
@@ -38,8 +38,9 @@ const MAX_SEARCHED: usize = 50_000;
 const MAX_LINES: usize = 5;
 const MAX_LENGTH: usize = 48;
 
-/// Returns a labelled graph of at most `max_states` nodes; see [`crate::borrowed::picture`].
-pub(crate) fn picture(model: &Description<'_>, max_states: usize, components: bool) -> Picture {
+/// Returns a labelled graph of the `max_states` states nearest to the initial ones. Each strongly connected component
+/// becomes one node if `components` is set, or if that makes the whole state space fit.
+pub fn picture(model: &Description<'_>, max_states: usize, components: bool) -> Picture {
     let mut reached = Reached::of(model, max_states.max(MAX_SEARCHED));
     let is_large = reached.graph.node_count() > max_states;
     if components || is_large && !reached.is_cut {
@@ -98,7 +99,6 @@ fn described(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex
         };
         states.push(Pictured { label, violated });
         drawing.nodes.push(Node {
-            digest: model.digest(state),
             text: readable::lines(&shown).join("\n"),
             is_initial,
         });
@@ -146,36 +146,16 @@ fn wrapped(lines: Vec<String>) -> String {
     Vec::from_iter(lines.iter().flat_map(|line| wrap(line, MAX_LENGTH))).join("\n")
 }
 
-/// Labels each node with its digest, for a `Subject` that provides only a drawing.
-impl From<Drawing> for Picture {
-    fn from(drawing: Drawing) -> Self {
-        let states = drawing.nodes.iter().map(|node| Pictured {
-            label: node.digest.clone(),
-            violated: Vec::new(),
-        });
-        Picture {
-            states: states.collect(),
-            drawing,
-            condensed: None,
-        }
-    }
-}
-
 impl Picture {
     /// Returns the picture as Graphviz source. Initial states have a double frame, and states that violate an invariant
     /// are octagons.
     #[must_use]
     pub fn to_dot(&self, name: &str) -> String {
-        let nodes = self.drawing.nodes.iter().zip(&self.states);
-        let nodes = nodes.map(|(node, state)| {
-            let node = Node {
-                digest: text(state),
-                text: node.text.clone(),
-                ..*node
-            };
-            (node, !state.violated.is_empty())
-        });
-        dot(name, nodes, &self.drawing.edges)
+        let labels = self
+            .states
+            .iter()
+            .map(|state| (text(state), !state.violated.is_empty()));
+        dot(name, &self.drawing, labels)
     }
 }
 

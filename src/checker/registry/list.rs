@@ -6,7 +6,7 @@ use concord_search::invalid::refuse;
 use concord_search::model::{Bounds, FairKinds, Kind};
 use serde::Serialize;
 
-use super::names::{DECLARED, Models};
+use super::names::Models;
 use super::{Budget, Claimed, NotExpressible, Property, Subject, System, Variant};
 
 /// Systems with their models, properties and variants.
@@ -59,32 +59,16 @@ pub struct ListedProperty {
 }
 
 impl Listing {
-    /// Returns the listing of `systems` with all their models.
-    pub fn of(systems: &[System]) -> Self {
-        Self::with_models(systems, DECLARED)
-    }
-
-    /// Returns the listing of `systems`, whose models `models` builds. For `concord-cli`; not part of the public API.
-    #[doc(hidden)]
-    pub fn with_models(systems: &[System], models: Models<'_>) -> Self {
+    /// Returns the listing of `systems`, whose models `models` builds.
+    pub fn of(systems: &[System], models: Models<'_>) -> Self {
+        let systems = systems.iter().map(|system| ListedSystem {
+            name: system.name,
+            models: models(system).iter().map(|model| list(&**model)).collect(),
+            not_expressible: system.not_expressible,
+        });
         Listing {
             schema: "concord.list/1",
-            systems: systems.iter().map(|each| each.list_with(models)).collect(),
-        }
-    }
-}
-
-impl System {
-    /// Returns this system's entry in `concord list`.
-    pub fn list(&self) -> ListedSystem {
-        self.list_with(DECLARED)
-    }
-
-    fn list_with(&self, models: Models<'_>) -> ListedSystem {
-        ListedSystem {
-            name: self.name,
-            models: models(self).iter().map(|model| list(&**model)).collect(),
-            not_expressible: self.not_expressible,
+            systems: systems.collect(),
         }
     }
 }

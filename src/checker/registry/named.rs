@@ -2,32 +2,27 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use concord_logs::conformance::logged_state;
-use concord_search::counterexample::explanation::Explanation;
-use concord_search::counterexample::format::{CORRECT, Counterexample};
-use concord_search::counterexample::rerun::{Reproduction, RerunVerdict};
-use concord_search::counterexample::walk::{doubt, explain_found, state_values};
-use concord_search::diagnostics::Diagnosis;
+use concord_logs::conformance::{Specification, logged_state};
+use concord_search::counterexample::earlier_releases::doubt;
+use concord_search::counterexample::explanation::{Explanation, Saved};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::Rerun;
+use concord_search::counterexample::walk::{explain_found, state_values};
 use concord_search::error::SearchError;
 use concord_search::invalid::in_model;
 use concord_search::limits::{Limits, Observer};
 use concord_search::model::{
-    Bounds, Description, DynModel, NO_COMPARISONS, NO_DEADLOCK, Options, Property,
-    SYMMETRY_WITH_LIVENESS, SearchCode, Searchable, Settings,
+    Bounds, Description, DynModel, NO_COMPARISONS, Options, Property, SYMMETRY_WITH_LIVENESS,
+    SearchCode, Searchable, Settings,
 };
-use concord_search::readable;
 use concord_search::watch::Working;
-use serde_json::Value;
 
-use super::{Budget, CheckOptions, Reduction, Variant, VariantOf};
-use crate::cluster::saved_counterexamples::implied_bound;
-use crate::engine::backend::Backend;
+use super::{Budget, CheckOptions, Claimed, Reduction, Subject, Variant, VariantOf};
 use crate::engine::check::Check;
-use crate::engine::findings::{Job, Outcome};
-use crate::engine::plan::{OVERTAKEN, OpenCheck, Plan};
-use crate::engine::reproduce;
+use crate::engine::plan::{Plan, stages};
 use crate::engine::run::Search;
-use crate::engine::simulation::{Walks, recording, sample};
+use crate::engine::simulation::sample;
+use crate::engine::{Backend, Job, OpenCheck, Outcome, Simulated, Walks, recheck};
 
 /// The factor by which the full budget multiplies the walks of a sampled model.
 const FULL_SAMPLE_FACTOR: u64 = 20;
@@ -36,22 +31,22 @@ const FULL_SAMPLE_FACTOR: u64 = 20;
 #[derive(Clone)]
 pub struct Named {
     pub(super) name: &'static str,
-    pub(super) summary: &'static str,
+    summary: &'static str,
     /// Whether the summary qualifies every verdict.
-    pub(super) is_caveat: bool,
-    pub(crate) properties: Vec<Property>,
+    is_caveat: bool,
+    pub(super) properties: Vec<Property>,
     pub(super) variants: Vec<Variant>,
-    quick: Source,
-    full: Option<Source>,
+    pub(super) quick: Source,
+    pub(super) full: Option<Source>,
     /// The model on the simplified network, if it ran on that in earlier releases.
-    former: Option<Source>,
+    pub(super) former: Option<Source>,
     /// The source of each variant's model, in the order of `variants`.
-    faulty: Vec<Source>,
+    pub(super) faulty: Vec<Source>,
     pub(super) settings: Settings,
     options: CheckOptions,
     may_stop: bool,
     safety_only: bool,
-    pub(super) open: Option<OpenCheck>,
+    open: Option<OpenCheck>,
     /// The walks that replace the search, if the model is sampled.
     pub(super) sample: Option<Walks>,
 }
@@ -72,17 +67,6 @@ pub fn model_with<M: Searchable>(
     variants: Vec<VariantOf<M>>,
 ) -> Named {
     Named::on_demand(name, Arc::new(check), variants, SearchCode::typed)
-}
-
-/// Names a check as [`model_with`] does, but searches it on type-erased states, which compiles faster and runs slower.
-///
-/// Use it for many small model types, and for memoized models such as clusters, whose speed it does not change.
-pub fn erased_model_with<M: Searchable>(
-    name: &'static str,
-    check: impl Fn(Budget) -> Check<M> + Send + Sync + 'static,
-    variants: Vec<VariantOf<M>>,
-) -> Named {
-    Named::on_demand(name, Arc::new(check), variants, SearchCode::erased)
 }
 
 impl Named {
@@ -166,14 +150,6 @@ impl Named {
         self
     }
 
-    /// Sets the model that replays the counterexamples from before this model moved to the real network.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn former<M: Searchable>(mut self, check: Check<M>) -> Self {
-        self.former = Some(Source::shared(check.erase()));
-        self
-    }
-
     /// Adds a variant with a seeded bug, which must violate these properties. It is searched completely.
     #[must_use]
     pub fn variant<M: Searchable>(
@@ -198,12 +174,27 @@ impl Named {
         self
     }
 
+    /// Checks the correct model or a variant in memory, as the subcommand `check` does. Call it from a test.
+    ///
+    /// # Panics
+    ///
+    /// If the model has no such variant.
+    pub fn check(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Outcome {
+        <dyn Subject>::check(self, variant, budget, limits, observer)
+    }
+
     /// Returns the correct model or a variant. A variant ignores the settings that it does not support.
     pub(super) fn describe(&self, variant: Option<&str>, budget: Budget) -> Description<'static> {
         self.describe_with(variant, budget, &[])
     }
 
-    fn description(&self, configured: Configured) -> Description<'static> {
+    pub(super) fn description(&self, configured: Configured) -> Description<'static> {
         let (mut options, added) = (configured.options, &self.options);
         options.may_stop |= self.may_stop;
         options.safety_only |= self.safety_only;
@@ -241,7 +232,7 @@ impl Named {
     }
 
     /// Describes the model like [`Named::describe`], with further bounds changed.
-    pub(super) fn describe_with(
+    fn describe_with(
         &self,
         variant: Option<&str>,
         budget: Budget,
@@ -268,8 +259,61 @@ impl Named {
             ..Plan::new(search)
         }
     }
+}
 
-    pub(super) fn search(
+impl From<Named> for Box<dyn Subject> {
+    fn from(named: Named) -> Self {
+        Box::new(named)
+    }
+}
+
+impl Subject for Named {
+    fn name(&self) -> &'static str {
+        self.name
+    }
+
+    fn summary(&self) -> &'static str {
+        self.summary
+    }
+
+    fn caveat(&self) -> Option<&'static str> {
+        self.is_caveat.then_some(self.summary)
+    }
+
+    fn bounds(&self, budget: Budget) -> Bounds {
+        self.describe(None, budget).schema().bounds.clone()
+    }
+
+    fn properties(&self) -> &[Property] {
+        &self.properties
+    }
+
+    fn faults(&self) -> &[Variant] {
+        &self.variants
+    }
+
+    fn claims(&self, variant: Option<&str>, budget: Budget) -> Vec<Claimed> {
+        let model = self.describe(variant, budget);
+        let claims = model.schema().properties.iter().map(|property| Claimed {
+            name: property.doc.name,
+            kind: property.kind,
+            fairness: model.fair_kinds(property),
+        });
+        claims.collect()
+    }
+
+    fn state_space(&self, variant: Option<&str>, budget: Budget) -> Option<Description<'static>> {
+        Some(self.describe(variant, budget))
+    }
+
+    fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {
+        let model = self.describe(variant, budget).model;
+        let mut specification = Specification::of(model, self.name, variant);
+        specification.settings = self.settings.clone();
+        Some(specification)
+    }
+
+    fn search(
         &self,
         variant: Option<&str>,
         budget: Budget,
@@ -308,14 +352,83 @@ impl Named {
         Ok(findings.outcome(&model, self.job(variant), observer))
     }
 
-    pub(super) fn change_options(&mut self, options: &CheckOptions) {
+    fn simulate(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        walks: Walks,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Option<Simulated> {
+        let mut model = self.describe(variant, budget);
+        if stages::needs_state_walks(&model) {
+            // A walk costs no more under the larger bounds.
+            let deepenings = model.deepening();
+            let bounds = Vec::from_iter(deepenings.iter().map(|larger| (larger.bound, larger.to)));
+            drop(model);
+            model = self.describe_with(variant, budget, &bounds);
+        }
+        let (walks, model) = match self.sample {
+            Some(own) => (
+                sample::with_defaults(walks, own),
+                sample::with_all_fair_steps(&model),
+            ),
+            None => (walks, model.guarded()),
+        };
+        let search = Search::new(self.job(variant), limits, observer);
+        Some(Simulated::run(&self.simulation(search, walks), &model))
+    }
+
+    fn rerun(&self, files: &[&Saved], limits: Option<&Limits>) -> Result<Vec<Rerun>, SearchError> {
+        let replays = files.iter().map(|saved| self.replay(saved));
+        let mut reruns = replays.collect::<Result<Vec<_>, _>>()?;
+        if let Some(limits) = limits {
+            recheck(files, &mut reruns, &mut |cases| self.seek(cases, limits))?;
+        }
+        Ok(reruns)
+    }
+
+    fn explain(&self, found: &Counterexample) -> Option<Explanation> {
+        self.candidates(found).ok()?.iter().find_map(|model| {
+            let mut explanation = match found.is_failure() {
+                true => explain_found(&model.guarded(), found)?,
+                false => explain_found(model, found)?,
+            };
+            let docs = model.schema().documented.iter().chain(&self.properties);
+            let docs = docs.filter(|doc| doc.name == found.property);
+            if let Some(doc) = docs.min_by_key(|doc| doc.statement.is_empty()) {
+                explanation.statement = doc.statement.to_owned();
+                explanation.id = doc.id.map(str::to_owned);
+            }
+            Some(explanation)
+        })
+    }
+
+    fn doubt(&self, found: &Counterexample) -> Option<String> {
+        let models = self.candidates(found).ok()?.into_iter();
+        let mut models = models.map(|it| if found.is_failure() { it.guarded() } else { it });
+        let model = models.find(|model| explain_found(model, found).is_some())?;
+        doubt(&model, found)
+    }
+
+    fn itf(&self, found: &Counterexample) -> Option<String> {
+        let models = self.candidates(found).ok()?;
+        let states = models.iter().find_map(|model| match found.is_failure() {
+            true => state_values(&model.guarded(), found, logged_state),
+            false => state_values(model, found, logged_state),
+        })?;
+        Some(found.itf_of(states))
+    }
+
+    fn set_options(&mut self, options: &CheckOptions) -> Result<(), String> {
         self.options.clone_from(options);
         self.settings.only.clone_from(&options.only);
         self.settings.allowed.clone_from(&options.allow);
         self.settings.deadlock = options.no_deadlock;
+        Ok(())
     }
 
-    pub(super) fn change_bound(&mut self, bound: &str, to: u64) -> Result<(), String> {
+    fn set_bound(&mut self, bound: &str, to: u64) -> Result<(), String> {
         let mut settings = self.settings.clone();
         settings.bounds.push((bound.to_owned(), to));
         settings.symmetry = false;
@@ -324,17 +437,13 @@ impl Named {
         Ok(())
     }
 
-    pub(super) fn add_reduction(
-        &mut self,
-        reduction: Reduction,
-        budget: Budget,
-    ) -> Result<(), String> {
+    fn reduce(&mut self, reduction: Reduction, budget: Budget) -> Result<(), String> {
         match reduction {
             Reduction::SafetyOnly => self.safety_only = true,
             Reduction::NoComparisons => {
                 self.settings.skips_comparisons = true;
                 // Only a model whose steps make the comparisons has this bound.
-                let _ = self.change_bound(NO_COMPARISONS, 1);
+                let _ = self.set_bound(NO_COMPARISONS, 1);
             }
             Reduction::Symmetry => {
                 let mut settings = self.settings.clone();
@@ -352,151 +461,14 @@ impl Named {
         Ok(())
     }
 
-    /// Replays a counterexample under the first budget that confirms it, or else on which it fails in another way.
-    /// Fails if the audit of its steps does.
-    pub(super) fn replay(
-        &self,
-        recorded: &Counterexample,
-        explanation: Option<&Explanation>,
-    ) -> Result<Reproduction, SearchError> {
-        let mut diagnosis = Diagnosis::default();
-        let reproduction = self.best_replay(recorded, &mut |model| {
-            diagnosis.add(model);
-            reproduce(&model.guarded(), recorded, explanation)
-        });
-        diagnosis.audit(&Limits::default())?;
-        Ok(reproduction)
-    }
-
-    fn best_replay(
-        &self,
-        recorded: &Counterexample,
-        replay: &mut dyn FnMut(&Description<'static>) -> Reproduction,
-    ) -> Reproduction {
-        let is_confirmed = |result: &Reproduction| result.verdict() == RerunVerdict::Confirmed;
-        let mut best = |bounded| {
-            let results = Vec::from_iter(self.candidates(bounded)?.iter().map(&mut *replay));
-            let best = results
-                .into_iter()
-                .min_by_key(|result| (!is_confirmed(result), !result.fails_otherwise()));
-            best.ok_or_else(|| format!("no budget of {} has these bounds", self.name))
-        };
-        let result = best(recorded).unwrap_or_else(Reproduction::unusable);
-        if is_confirmed(&result) || recorded.is_simulated() {
-            return result;
-        }
-        // A changed model may refuse the saved bounds or lose a step to them, as a cluster with more calls does.
-        let mut unbounded = recorded.clone();
-        unbounded
-            .bounds
-            .retain(|name, _| name == "network" || name == NO_COMPARISONS);
-        match best(&unbounded) {
-            Ok(changed @ Reproduction::StatesDiffer { .. }) => changed,
-            _ => result,
-        }
-    }
-
-    pub(super) fn explanation(&self, found: &Counterexample) -> Option<Explanation> {
-        self.candidates(found).ok()?.iter().find_map(|model| {
-            let mut explanation = match found.is_failure() {
-                true => explain_found(&model.guarded(), found)?,
-                false => explain_found(model, found)?,
-            };
-            let docs = model.schema().documented.iter().chain(&self.properties);
-            let docs = docs.filter(|doc| doc.name == found.property);
-            if let Some(doc) = docs.min_by_key(|doc| doc.statement.is_empty()) {
-                explanation.statement = doc.statement.to_owned();
-                explanation.id = doc.id.map(str::to_owned);
-            }
-            Some(explanation)
-        })
-    }
-
-    /// Returns why a counterexample may be spurious in the first model that can take its steps.
-    pub(super) fn doubt(&self, found: &Counterexample) -> Option<String> {
-        let models = self.candidates(found).ok()?.into_iter();
-        let mut models = models.map(|it| if found.is_failure() { it.guarded() } else { it });
-        let model = models.find(|model| explain_found(model, found).is_some())?;
-        doubt(&model, found)
-    }
-
-    pub(super) fn logged_states(&self, found: &Counterexample) -> Option<Vec<Value>> {
-        self.candidates(found)
-            .ok()?
-            .iter()
-            .find_map(|model| match found.is_failure() {
-                true => state_values(&model.guarded(), found, logged_state),
-                false => state_values(model, found, logged_state),
-            })
-    }
-
-    /// Returns the model of each budget that accepts a counterexample's bounds. Bounds that only the model or only the
-    /// counterexample has are ignored.
-    pub(super) fn candidates(
-        &self,
-        found: &Counterexample,
-    ) -> Result<Vec<Description<'static>>, String> {
-        let is_former = self.former.is_some() && !found.bounds.contains_key("network");
-        let sources = match self.variants.iter().position(|v| v.name == found.variant) {
-            _ if found.variant == CORRECT && is_former => [self.former.as_ref(), None],
-            _ if found.variant == CORRECT => [Some(&self.quick), self.full.as_ref()],
-            Some(position) => [Some(&self.faulty[position]), None],
-            None => {
-                let variant = readable::visible(&found.variant);
-                return Err(format!("{} has no variant {variant}", self.name));
-            }
-        };
-        if found.is_simulated() {
-            let source = sources[0].unwrap_or(&self.quick);
-            let model = self.description(source.configured(&self.settings));
-            return Ok(vec![recording::replayed(&model, found)?]);
-        }
-        let differences = |configured: &Configured| {
-            let (bounds, mut differing) = (&configured.model.schema().bounds, found.bounds.clone());
-            differing.retain(|name, value| bounds.get(name).is_some_and(|now| now != value));
-            differing
-        };
-        let candidate = |source: &Source| {
-            let mut settings = self.settings.clone();
-            // The property may have come from `--deadlock`.
-            settings.deadlock |= found.property == NO_DEADLOCK
-                && self
-                    .properties
-                    .iter()
-                    .all(|known| known.name != NO_DEADLOCK);
-            let changes = differences(&source.configured(&settings));
-            settings
-                .bounds
-                .extend(implied_bound(&found.bounds, &changes));
-            // A model lists these bounds only if they are positive, so they are not among the differences.
-            for name in [OVERTAKEN, NO_COMPARISONS] {
-                if let Some(count) = found.bounds.get(name).and_then(|it| it.as_u64()) {
-                    settings.bounds.push((name.to_owned(), count));
-                }
-            }
-            let numbers = |changes: Bounds| {
-                let changes = changes.into_iter();
-                changes.filter_map(|(name, to)| Some((name, to.as_u64()?)))
-            };
-            settings.bounds.extend(numbers(changes));
-            // One bound can move another from its saved value, as `replicas` moves `faulty_nodes`.
-            let moved = differences(&source.configured(&settings));
-            settings.bounds.extend(numbers(moved));
-            let configured = source.configured(&settings);
-            let fits = differences(&configured).is_empty();
-            fits.then(|| self.description(configured))
-        };
-        Ok(sources
-            .into_iter()
-            .flatten()
-            .filter_map(candidate)
-            .collect())
+    fn open(&mut self, open: OpenCheck) {
+        self.open = Some(open);
     }
 }
 
 /// Provides a model under given settings.
 #[derive(Clone)]
-enum Source {
+pub(super) enum Source {
     OnDemand(Arc<dyn Fn() -> Erased + Send + Sync>),
     /// A model that was passed by value. It is reconfigured in place, because models need not be `Clone`.
     Shared(Arc<Mutex<Configured>>),
@@ -506,8 +478,8 @@ type Erased = (Arc<dyn DynModel>, Options);
 
 /// A model with the settings that were applied to it.
 #[derive(Clone)]
-struct Configured {
-    model: Arc<dyn DynModel>,
+pub(super) struct Configured {
+    pub(super) model: Arc<dyn DynModel>,
     options: Options,
     settings: Settings,
     /// Whether the model accepted the last setting.
@@ -515,11 +487,11 @@ struct Configured {
 }
 
 impl Source {
-    fn shared(erased: Erased) -> Self {
+    pub(super) fn shared(erased: Erased) -> Self {
         Source::Shared(Arc::new(Mutex::new(Configured::new(erased))))
     }
 
-    fn configured(&self, settings: &Settings) -> Configured {
+    pub(super) fn configured(&self, settings: &Settings) -> Configured {
         match self {
             Source::OnDemand(build) => {
                 Configured::new(in_model("its constructor", || build())).apply(settings)

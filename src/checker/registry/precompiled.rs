@@ -13,10 +13,11 @@ use crate::engine::check::Check;
 /// Rust optimizes generic code at the level of the crate that instantiates it. Most of the code that the checker
 /// instantiates for a model runs rarely: it applies bounds, and it saves, replays and displays counterexamples. With
 /// many model types, create this value in an optimized crate, and convert it to a [`Named`] model in an unoptimized
-/// one. The results are the same as with [`erased_model_with`](super::named::erased_model_with).
+/// one. The search runs on type-erased states, which compiles faster. It is slower, except for memoized models such as
+/// clusters, and its results are the same as with [`model_with`](super::model_with).
 ///
 /// Start each check with [`Check::precompiled`](crate::Check::precompiled) instead of `Check::declared`. In a crate
-/// with `opt-level = 0`, convert each value with `into()`, and pass the results to `concord::command`.
+/// with `opt-level = 0`, convert each value with `into()`.
 pub struct Precompiled<M: Checkable> {
     name: &'static str,
     check: Box<dyn Fn(Budget) -> Check<M> + Send + Sync>,
@@ -40,7 +41,6 @@ impl<M: Checkable> Precompiled<M> {
     }
 
     /// Returns the model that `derive` makes of this one, under the same name and without variants.
-    #[doc(hidden)]
     pub fn map<N: Checkable>(
         self,
         derive: impl Fn(Check<M>) -> Check<N> + Send + Sync + 'static,
@@ -49,7 +49,7 @@ impl<M: Checkable> Precompiled<M> {
         Precompiled::new(self.name, move |budget| derive(check(budget)), Vec::new())
     }
 
-    /// Also compiles the search loop for the model's state type, as [`model_with`](super::named::model_with) does.
+    /// Also compiles the search loop for the model's state type, as [`model_with`](super::model_with) does.
     #[must_use]
     pub fn with_typed_search(self) -> Self {
         Precompiled {

@@ -1,28 +1,30 @@
 //! Tests of the registry, on a system of one small model.
 
-#![expect(deprecated, reason = "covers `Family`")]
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
-use std::io::{self, Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::io;
 
-use concord_search::counterexample::rerun::{RerunVerdict, Trial};
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::counterexample::walk::walk;
 use concord_search::limits::Limits;
-use concord_search::model::{Bounds, Checkable, Claim, Fairness, Goal, Verdict};
+use concord_search::model::baseline::Traversal;
+use concord_search::model::{Bounds, Checkable, Claim, Fairness, Goal, Stated, Verdict, claims};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use stateright::Model;
 
 use super::{
-    Budget, Family, Listing, NotExpressible, Origin, Property, Status, Subject, System, Variant,
-    names, resolve,
+    Budget, DECLARED, Listing, Named, NotExpressible, Status, Subject as _, System, VariantOf,
+    baseline, model_with, names, resolve,
 };
+use crate::Check;
 use crate::engine::Judgement;
 
 const SYSTEMS: &[System] = &[System {
     name: "lamp",
     summary: "A lamp with a switch",
-    models: || vec![Box::new(family())],
+    models: || vec![Box::new(lamp(None))],
     replay: |_, _| Err(io::Error::other("a lamp leaves no trace")),
     not_expressible: &[NotExpressible {
         id: "L-9",
@@ -30,57 +32,34 @@ const SYSTEMS: &[System] = &[System {
     }],
 }];
 
-fn family() -> Family<Lamp> {
-    Family {
-        name: "lamp/switched",
-        properties: vec![
-            Property {
-                name: "lit_in_the_end",
-                id: Some("LMP-L1"),
-                statement: "A lamp that is off is lit again.",
-                witness: Some("off"),
-            },
-            Property {
-                name: "off",
-                id: None,
-                statement: "A lamp can be off.",
-                witness: None,
-            },
-            Property {
-                name: "never_burnt",
-                id: Some("LMP-S1"),
-                statement: "A lamp does not burn out.",
-                witness: None,
-            },
-        ],
-        faults: vec![
-            Variant {
-                name: "unfair",
-                ids: &[],
-                violates: &["lit_in_the_end"],
-                origin: Origin::Mutant,
-                status: None,
-                statement: "Nobody need ever push the switch.",
-            },
-            Variant {
-                name: "burning",
-                ids: &["L-1", "L-2"],
-                violates: &["never_burnt"],
-                origin: Origin::Upstream,
-                status: Some(Status::Fixed),
-                statement: "Pushing three times burns the lamp.",
-            },
-        ],
-        build: |variant, budget| Lamp {
-            is_fair: variant != Some("unfair"),
-            burns: variant == Some("burning"),
-            panics: None,
+fn lamp(panics: Option<Panics>) -> Named {
+    let check = move |budget| {
+        let lamp = Lamp {
+            is_fair: true,
+            burns: false,
+            panics,
             lamps: match budget {
                 Budget::Quick => 1,
                 Budget::Full => 2,
             },
-        },
-    }
+        };
+        Check::declared(lamp).documented(Lamp::stated)
+    };
+    let unfair = VariantOf::mutant(
+        "unfair",
+        &["lit_in_the_end"],
+        "Nobody need ever push the switch.",
+        |lamp: &mut Lamp| lamp.is_fair = false,
+    );
+    let burning = VariantOf::upstream(
+        "burning",
+        &["L-1", "L-2"],
+        &["never_burnt"],
+        Status::Fixed,
+        "Pushing three times burns the lamp.",
+        |lamp: &mut Lamp| lamp.burns = true,
+    );
+    model_with("lamp/switched", check, vec![unfair, burning])
 }
 
 struct Lamp {
@@ -167,6 +146,15 @@ impl Checkable for Lamp {
     }
 
     fn claims(&self) -> Vec<Claim<Self>> {
+        let mut claims = claims(self.stated());
+        // Only the variant that burns out has this property.
+        claims.retain(|claim| self.burns || claim.name != "never_burnt");
+        claims
+    }
+}
+
+impl Lamp {
+    fn stated(&self) -> Vec<Stated<Self>> {
         let off = |_: &Lamp, state: &Vec<Light>| state[0] == Light::Off;
         let lit = |_: &Lamp, state: &Vec<Light>| state[0] != Light::Off;
         let claim = |name, goal, weak| Claim {
@@ -175,28 +163,36 @@ impl Checkable for Lamp {
             fairness: Fairness { weak, strong: &[] },
         };
         let weak: &[&str] = if self.is_fair { &["push"] } else { &[] };
+        let whole = |_: &Lamp, state: &Vec<Light>| !state.contains(&Light::Burnt);
         let mut claims = vec![
-            claim("lit_in_the_end", Goal::LeadsTo(off, lit), weak),
-            claim("off", Goal::Sometimes(off), &[]),
+            claim("lit_in_the_end", Goal::LeadsTo(off, lit), weak)
+                .stated("A lamp that is off is lit again.")
+                .id("LMP-L1")
+                .witness("off"),
+            claim("off", Goal::Sometimes(off), &[]).stated("A lamp can be off."),
+            claim("never_burnt", Goal::Always(whole), &[])
+                .stated("A lamp does not burn out.")
+                .id("LMP-S1"),
         ];
-        // Only the variant that burns out has the property `never_burnt`.
-        if self.burns {
-            let whole = |_: &Lamp, state: &Vec<Light>| !state.contains(&Light::Burnt);
-            claims.push(claim("never_burnt", Goal::Always(whole), &[]));
-        }
         if self.panics == Some(Panics::Predicate) {
             let seen = |_: &Lamp, state: &Vec<Light>| {
                 assert_eq!(state[0], Light::Off, "the light blinds");
                 true
             };
-            claims.push(claim("seen", Goal::LeadsTo(seen, seen), &[]));
+            claims.push(
+                claim("seen", Goal::LeadsTo(seen, seen), &[]).stated("The lamp can be looked at."),
+            );
         }
         claims
     }
 }
 
 fn check(variant: Option<&str>) -> crate::engine::Outcome {
-    family().check(variant, Budget::Quick, &Limits::default(), &())
+    lamp(None).check(variant, Budget::Quick, &Limits::default(), &())
+}
+
+fn replay(model: &Named, found: &Counterexample) -> RerunVerdict {
+    model.rerun(&[&found.clone().into()], None).unwrap()[0].verdict
 }
 
 #[test]
@@ -217,47 +213,34 @@ fn counterexamples_reproduce_and_are_harmless_on_the_correct_model() {
         let [found] = &outcome.counterexamples[..] else {
             panic!("{outcome:?}")
         };
-        assert_eq!(family().rerun(found).verdict, RerunVerdict::Confirmed);
-        let trial = family().trial(None, Budget::Quick, &found.actions());
-        assert_eq!(trial, Trial::Executed { violated: vec![] });
-        let trial = family().trial(Some(variant), Budget::Quick, &found.actions());
-        assert!(!trial.is_harmless());
+        assert_eq!(replay(&lamp(None), found), RerunVerdict::Confirmed);
+        let violations = |variant| {
+            let model = lamp(None).state_space(variant, Budget::Quick).unwrap();
+            walk(&model, 0, &found.actions()).unwrap().violations
+        };
+        assert_eq!(violations(None), []);
+        assert_ne!(violations(Some(variant)), []);
     }
 }
 
 #[test]
 fn counterexample_reruns_under_its_recorded_bounds() {
     let mut found = check(Some("unfair")).counterexamples.remove(0);
-    let full = family().check(Some("unfair"), Budget::Full, &Limits::default(), &());
+    let full = lamp(None).check(Some("unfair"), Budget::Full, &Limits::default(), &());
     let full = &full.counterexamples[0];
-    assert_eq!(family().rerun(full).verdict, RerunVerdict::Confirmed);
+    assert_eq!(replay(&lamp(None), full), RerunVerdict::Confirmed);
     found.bounds.insert("lamps".to_owned(), 3.into());
-    assert_eq!(family().rerun(&found).verdict, RerunVerdict::Unusable);
+    assert_eq!(replay(&lamp(None), &found), RerunVerdict::Unusable);
     found.variant = "unheard_of".to_owned();
-    assert_eq!(family().rerun(&found).verdict, RerunVerdict::Unusable);
+    assert_eq!(replay(&lamp(None), &found), RerunVerdict::Unusable);
 }
 
 #[test]
 fn panic_is_a_counterexample_and_does_not_abort_other_runs() {
-    fn build(panics: Panics) -> Lamp {
-        Lamp {
-            panics: Some(panics),
-            ..(family().build)(None, Budget::Quick)
-        }
-    }
-    let panicking = [
-        Family {
-            build: |_, _| build(Panics::Push),
-            ..family()
-        },
-        Family {
-            build: |_, _| build(Panics::Predicate),
-            ..family()
-        },
-    ];
+    let panicking = [Panics::Push, Panics::Predicate].map(|panics| lamp(Some(panics)));
     let expected = [(2, "the switch sticks"), (1, "the light blinds")];
-    for (family, (steps, message)) in panicking.into_iter().zip(expected) {
-        let outcome = family.check(None, Budget::Quick, &Limits::default(), &());
+    for (model, (steps, message)) in panicking.into_iter().zip(expected) {
+        let outcome = model.check(None, Budget::Quick, &Limits::default(), &());
         assert_eq!(outcome.run.judgement(), Judgement::Fail, "{outcome:?}");
         assert_eq!(outcome.run.properties[0].name, "lit_in_the_end");
         assert_eq!(outcome.run.properties[0].verdict, Verdict::Unknown);
@@ -266,14 +249,15 @@ fn panic_is_a_counterexample_and_does_not_abort_other_runs() {
         };
         assert_eq!(found.steps.len(), steps);
         assert!(found.steps[steps - 1].text.contains(message), "{found:?}");
-        assert_eq!(family.rerun(found).verdict, RerunVerdict::Confirmed);
+        assert_eq!(replay(&model, found), RerunVerdict::Confirmed);
     }
 }
 
 #[test]
 fn stateright_baseline_finds_the_same_states() {
-    let peer = family().peer(None, Budget::Full);
-    let run = family()
+    let model = lamp(None).state_space(None, Budget::Full).unwrap();
+    let peer = baseline(model, Traversal::BreadthFirst { threads: 1 });
+    let run = lamp(None)
         .check(None, Budget::Full, &Limits::default(), &())
         .run;
     assert_eq!(peer.states, run.states);
@@ -282,7 +266,7 @@ fn stateright_baseline_finds_the_same_states() {
 
 #[test]
 fn listing_json_matches_the_schema() {
-    let listing = serde_json::to_value(Listing::of(SYSTEMS)).unwrap();
+    let listing = serde_json::to_value(Listing::of(SYSTEMS, DECLARED)).unwrap();
     let expected = json!({"schema": "concord.list/1", "systems": [{
         "name": "lamp",
         "models": [{
@@ -320,7 +304,7 @@ fn names_select_systems_models_and_variants() {
         "lamp/switched@unfair",
         "lamp/switched@burning",
     ];
-    assert_eq!(names(SYSTEMS), every);
+    assert_eq!(names(SYSTEMS, DECLARED), every);
     let cases: [(&str, Option<&[Option<&str>]>); 8] = [
         ("lamp", Some(&[None, Some("unfair"), Some("burning")])),
         (
@@ -335,7 +319,7 @@ fn names_select_systems_models_and_variants() {
         ("", None),
     ];
     for (name, variants) in cases {
-        let targets = resolve(SYSTEMS, name);
+        let targets = resolve(SYSTEMS, DECLARED, name);
         let found = targets.as_ref().map(|targets| &targets[0].variants[..]);
         assert_eq!(found, variants, "{name}");
     }
@@ -345,34 +329,4 @@ fn names_select_systems_models_and_variants() {
 #[should_panic(expected = "lamp/switched has no variant unheard_of")]
 fn unknown_variant_panics() {
     check(Some("unheard_of"));
-}
-
-#[test]
-#[expect(deprecated, reason = "it must keep working")]
-fn explorer_shows_action_descriptions_and_omits_liveness() {
-    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = taken.local_addr().unwrap().to_string();
-    let explore = |address: &str| family().explore(None, Budget::Quick, address);
-    let error = explore(&address).unwrap_err();
-    assert_eq!(error.kind(), std::io::ErrorKind::AddrInUse);
-    drop(taken);
-
-    let served = address.clone();
-    std::thread::spawn(move || explore(&served));
-    assert!(get(&address, "/.states/0").contains("Push(0)"));
-    let status = get(&address, "/.status");
-    assert!(status.contains("\"off\"") && !status.contains("lit_in_the_end"));
-}
-
-fn get(address: &str, path: &str) -> String {
-    let mut stream = (0..24_000)
-        .find_map(|_| {
-            std::thread::sleep(std::time::Duration::from_millis(10));
-            TcpStream::connect(address).ok()
-        })
-        .unwrap();
-    write!(stream, "GET {path} HTTP/1.0\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
 }

@@ -1,7 +1,7 @@
 //! Selects the search backend: in memory, on disk, or distributed.
 
 use anyhow::Result;
-use concord_checker::engine::Outcome;
+use concord_checker::engine::{self, Outcome};
 use concord_checker::registry::{Budget, Subject};
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
@@ -37,13 +37,20 @@ impl Backend {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
+        let search = |limits: &Limits, backend, observer: &dyn Observer| {
+            subject.search(variant, budget, limits, &backend, observer)
+        };
         match self {
-            Backend::Memory => Ok(subject.check(variant, budget, limits, observer)),
-            Backend::Disk(disk) => subject.check_on_disk(variant, budget, limits, disk, observer),
+            Backend::Memory => search(limits, engine::Backend::Memory, observer),
+            Backend::Disk(disk) => search(limits, engine::Backend::Disk(disk.clone()), observer),
             #[cfg(feature = "distributed")]
             Backend::Distributed(all) => {
                 super::distributed::run(all, limits, observer, &|limits, process, observer| {
-                    subject.check_distributed(variant, budget, limits, process, observer)
+                    search(
+                        limits,
+                        engine::Backend::Distributed(process.clone()),
+                        observer,
+                    )
                 })
             }
         }

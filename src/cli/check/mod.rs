@@ -10,7 +10,7 @@ mod failures;
 mod github;
 pub(crate) mod junit;
 #[cfg(feature = "prove")]
-pub(crate) mod prove;
+pub mod prove;
 mod restrictions;
 pub(crate) mod resume;
 mod runner;

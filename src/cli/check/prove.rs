@@ -6,15 +6,16 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Result;
-use clap::{Args, CommandFactory as _, Parser};
+use clap::{Args, Command};
 use concord_prove::Proof;
 
 use super::Check;
-use crate::command::SYSTEMS;
 use crate::options::{Allowed, BudgetName, Format, Partition, StatesShown, parse_seconds};
+use crate::program::{Program, edit_help};
 use crate::registry::Registry;
+use crate::subcommand::Subcommand;
 use crate::text::{BOLD, wrap};
-use crate::{Console, console, exit, program, rerun};
+use crate::{Console, console, exit};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -207,13 +208,6 @@ fn list(check: &Check, registry: &Registry, console: &mut Console<'_>) -> Result
     Ok(exit::HOLDS)
 }
 
-/// Prove the types of this program.
-#[derive(Parser)]
-enum Command {
-    Prove(Prove),
-    Rerun(rerun::Rerun),
-}
-
 /// Runs a command line for these proofs, as the whole of a program's `main`. Its subcommands are `prove` and `rerun`.
 pub fn command(proofs: impl IntoIterator<Item = Proof>) -> ExitCode {
     console::with_process_console(|console| command_with(proofs, std::env::args_os(), console))
@@ -227,26 +221,18 @@ pub fn command_with(
     arguments: impl IntoIterator<Item = OsString>,
     console: &mut Console<'_>,
 ) -> u8 {
-    run(Vec::from_iter(proofs), Vec::from_iter(arguments), console)
+    program(Vec::from_iter(proofs)).run(&Vec::from_iter(arguments), console)
 }
 
 // Not generic, so that callers do not compile the command again.
-fn run(proofs: Vec<Proof>, arguments: Vec<OsString>, console: &mut Console<'_>) -> u8 {
-    let parser = program::edit_help(Command::command(), &|help| {
-        help.replace("concord check", "concord prove")
-    });
-    program::execute(
-        parser,
-        SYSTEMS,
-        Vec::new(),
-        arguments,
-        console,
-        |command, registry, console| {
-            let registry = &registry.with_proofs(proofs);
-            match command {
-                Command::Prove(prove) => prove.run(registry, console),
-                Command::Rerun(rerun) => rerun.run(registry, console),
-            }
-        },
-    )
+fn program(proofs: Vec<Proof>) -> Program {
+    let root = Command::new(env!("CARGO_PKG_NAME")).about("Prove the types of this program");
+    Program::new(root, Registry::of_models(Vec::new()).with_proofs(proofs))
+        .with_after("check", Subcommand::new("prove", Prove::run))
+        .retain(|name| matches!(name, "prove" | "rerun"))
+        .edit(|parser| {
+            edit_help(parser, &|help| {
+                help.replace("concord check", "concord prove")
+            })
+        })
 }

@@ -13,6 +13,7 @@ use clap::Args;
 use concord_checker::engine::{Judgement, OpenCheck, Run};
 use concord_search::assurance::Assurance;
 use concord_search::counterexample::format::CORRECT;
+use concord_search::counterexample::walk::walk;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::limits::{Limits, Notice, Observer, Progress};
 use concord_search::model::{Kind, Verdict};
@@ -43,7 +44,7 @@ Runs until interrupted.";
 /// steps. "Save as file" downloads them for `graph` and, if they violate a property, for `rerun`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub struct Explore {
+pub(crate) struct Explore {
     /// A model or variant, or a system with one model.
     #[arg(value_name = "NAME")]
     name: String,
@@ -316,16 +317,21 @@ impl Explorer<'_> {
         let variant = variant.ok_or_else(|| format!("there is no variant {}", taken.variant))?;
         let (subject, budget) = (&*self.selected.subject, self.budget.budget());
         let names: Vec<_> = self.selected.variants.iter().map(name).collect();
+        let walk_from = |beginning, actions: &[Value]| {
+            let model = subject.state_space(*variant, budget);
+            let model =
+                model.ok_or_else(|| format!("{} cannot be stepped through", subject.name()))?;
+            walk(&model.guarded(), beginning, actions)
+        };
         let render = || {
             let mut beginning = taken.beginning;
             if let Some(init) = &taken.init {
-                let count = subject.walk(*variant, budget, 0, &[])?.beginnings;
-                let digests = saved::initial_digests(subject, *variant, budget, count);
+                let digests = walk_from(0, &[])?.beginnings;
                 let index = digests.iter().position(|digest| digest == init);
                 beginning = index.ok_or("the model has no such initial state")?;
             }
-            let walk = subject.walk(*variant, budget, beginning, &taken.actions)?;
-            let saved = saved::of_walk(subject, *variant, budget, beginning, &walk)?;
+            let walk = walk_from(beginning, &taken.actions)?;
+            let saved = saved::of_walk(subject, *variant, budget, beginning, &walk);
             Ok(page::walk(&names, beginning, &walk, &saved))
         };
         let panicked = |_| Err("the model panicked; see the terminal".to_owned());

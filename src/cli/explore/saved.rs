@@ -3,21 +3,9 @@
 use concord_checker::registry::{Budget, Subject};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::format::{CORRECT, Counterexample, SCHEMA};
-use concord_search::counterexample::rerun::{RerunVerdict, Trial};
+use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::counterexample::walk::Walk;
 use concord_search::model::{Bounds, Kind};
-
-/// Returns the digests of the first `count` initial states.
-pub(super) fn initial_digests(
-    subject: &dyn Subject,
-    variant: Option<&str>,
-    budget: Budget,
-    count: usize,
-) -> Vec<String> {
-    #[expect(deprecated, reason = "`picture` may merge the initial states")]
-    let nodes = subject.graph(variant, budget, count).nodes.into_iter();
-    Vec::from_iter(nodes.filter(|node| node.is_initial).map(|node| node.digest))
-}
 
 /// Returns a walk from the initial state at index `beginning` as a file. If the walk violates a property, the file is a
 /// counterexample that ends with the violation. Otherwise its property is empty, and it can only be drawn.
@@ -27,8 +15,7 @@ pub(super) fn of_walk(
     budget: Budget,
     beginning: usize,
     walk: &Walk,
-) -> Result<Saved, String> {
-    let init = initial_digests(subject, variant, budget, beginning + 1).pop();
+) -> Saved {
     let model = subject.name();
     let path = Counterexample {
         schema: SCHEMA.to_owned(),
@@ -40,7 +27,7 @@ pub(super) fn of_walk(
         property: String::new(),
         kind: Kind::Always,
         fairness: None,
-        init: init.ok_or("the model has no initial state")?,
+        init: walk.beginnings[beginning].clone(),
         steps: walk.steps.clone(),
         cycle_start: None,
     };
@@ -48,10 +35,10 @@ pub(super) fn of_walk(
     let explained = violation.and_then(|found| Some((subject.explain(&found)?, found)));
     let (explanation, counterexample) =
         explained.unwrap_or_else(|| (walk.explanation.clone(), path));
-    Ok(Saved {
+    Saved {
         counterexample,
         explanation: Some(explanation),
-    })
+    }
 }
 
 /// Returns `path`, or a prefix of it, as a counterexample that a replay confirms.
@@ -62,44 +49,21 @@ fn violation(
     path: &Counterexample,
     walk: &Walk,
 ) -> Option<Counterexample> {
-    let Trial::Executed { violated } = subject.trial(variant, budget, &path.actions()) else {
-        return None;
-    };
-    let is_confirmed = |found: &Counterexample| {
-        subject.reproduce(found, None).verdict() == RerunVerdict::Confirmed
-    };
-    let holds_now = |name: &str| walk.violated.iter().all(|it| it != name);
-    let mut properties = subject.claims(variant, budget);
-    properties.retain(|property| violated.contains(&property.name));
-    // Prefer a property that the last state violates, so that the whole walk is saved.
-    properties.sort_by_key(|property| holds_now(property.name));
-    properties.into_iter().find_map(|property| {
-        let candidate = |length: usize, cycle_start| Counterexample {
+    let properties = subject.claims(variant, budget);
+    let mut violations = Vec::from_iter(&walk.violations);
+    // Prefer an invariant that the last state violates, so that the whole walk is saved.
+    violations.sort_by_key(|it| walk.violated.iter().all(|name| name != it.property));
+    violations.into_iter().find_map(|violation| {
+        let property = properties.iter().find(|it| it.name == violation.property)?;
+        let saved = Saved::from(Counterexample {
             property: property.name.to_owned(),
             kind: property.kind,
             fairness: property.fairness.clone(),
-            steps: path.steps[..length].to_vec(),
-            cycle_start,
+            steps: path.steps[..violation.length].to_vec(),
+            cycle_start: violation.cycle_start,
             ..path.clone()
-        };
-        let length = path.steps.len();
-        if property.kind.is_liveness() {
-            let state = |at: usize| {
-                at.checked_sub(1)
-                    .map_or(&path.init, |at| &path.steps[at].state)
-            };
-            let cycles = (0..length).filter(|start| state(*start) == state(length));
-            let endings = cycles.map(Some).chain([None]);
-            return endings
-                .map(|start| candidate(length, start))
-                .find(is_confirmed);
-        }
-        // Every extension of a path that violates a safety property violates it too.
-        let lengths = Vec::from_iter(0..length);
-        let length = match holds_now(property.name) {
-            true => lengths.partition_point(|length| !is_confirmed(&candidate(*length, None))),
-            false => length,
-        };
-        Some(candidate(length, None)).filter(is_confirmed)
+        });
+        let rerun = subject.rerun(&[&saved], None).ok()?.pop()?;
+        (rerun.verdict == RerunVerdict::Confirmed).then_some(saved.counterexample)
     })
 }

@@ -56,7 +56,7 @@ enum Consistency {
 /// folders `store` and `store/TEST` stand for all their runs.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub struct HistoryCommand {
+pub(crate) struct HistoryCommand {
     /// One file per history. A directory means its files, or the runs of a Jepsen store, and `-` means standard input.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,

@@ -157,7 +157,7 @@ pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Sav
         None => found.file_name().replace("-.json", "-walk.json"),
     };
     html! {
-        div data-variant=(found.variant) data-beginning=(beginning) data-beginnings=(walk.beginnings) {
+        div data-variant=(found.variant) data-beginning=(beginning) data-beginnings=(walk.beginnings.len()) {
             h2 { "Manual walk" }
             p .toolbar {
                 label {
@@ -166,10 +166,10 @@ pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Sav
                         @for name in variants { option selected[*name == found.variant] { (name) } }
                     }
                 }
-                @if walk.beginnings > 1 {
+                @if walk.beginnings.len() > 1 {
                     label {
                         "Initial state "
-                        input #beginning type="number" min="1" max=(walk.beginnings) value=(beginning + 1);
+                        input #beginning type="number" min="1" max=(walk.beginnings.len()) value=(beginning + 1);
                     }
                 }
                 button type="button" data-back disabled[walk.steps.is_empty()] { "Undo last step" }

@@ -12,7 +12,7 @@ use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};
-use concord_cli::internal::quote;
+use concord_cli::shell::quote;
 use concord_cli::{Console, exit};
 use concord_search::disk::folder::refuse_link;
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use concord_cli::Console;
-use concord_cli::internal::quote;
+use concord_cli::shell::quote;
 use serde_json::to_string as quoted; // A JSON string is also a YAML string.
 
 use super::Language;

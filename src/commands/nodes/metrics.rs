@@ -4,7 +4,7 @@ use std::thread;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_cli::internal::{Reply, Server};
+use concord_cli::http::{Reply, Server};
 use prometheus::core::Collector;
 use prometheus::{
     Histogram, HistogramOpts, IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder,

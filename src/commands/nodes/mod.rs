@@ -25,7 +25,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use concord_cli::Console;
-use concord_cli::internal::printable;
+use concord_cli::console::printable;
 
 use crate::adapters::peers::{Identity, IdentityError};
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::thread;
 
 use anyhow::{Context, Result, anyhow};
-use concord_cli::internal::on_signal;
+use concord_cli::signals::on_signal;
 use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 

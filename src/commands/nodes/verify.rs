@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use concord_cli::internal::Format;
+use concord_cli::options::Format;
 use concord_cli::{Console, exit};
 use serde_json::{Value, json};
 

@@ -15,9 +15,9 @@ use std::sync::atomic::Ordering;
 use anyhow::{Result, bail};
 use clap::Args;
 use concord_checker::registry::{Source, System};
-use concord_cli::internal::{
-    Allowed, Format, GREEN, RED, Registry, YELLOW, counted, limit_replay_memory,
-};
+use concord_cli::options::{Allowed, Format, limit_replay_memory};
+use concord_cli::registry::Registry;
+use concord_cli::text::{GREEN, RED, YELLOW, counted};
 use concord_cli::{Console, exit};
 use concord_search::omission::{self, Omission};
 use serde_json::json;

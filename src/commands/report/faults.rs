@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 
 use concord_checker::engine::PropertyVerdict;
 use concord_checker::registry::System;
-use concord_cli::internal::{WRITABLE, counted, origin};
+use concord_cli::text::{WRITABLE, counted, origin};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Verdict;
 

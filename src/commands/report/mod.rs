@@ -13,9 +13,11 @@ use anyhow::{Context, Result};
 use clap::Args;
 use concord_checker::engine::{Judgement, Outcome};
 use concord_checker::registry::Variant;
-use concord_cli::internal::{
-    GREEN, Page, RED, Registry, Which, check_quick, verdict, write_in_folder,
-};
+use concord_cli::check::verdict;
+use concord_cli::files::write_in_folder;
+use concord_cli::registry::{Registry, Which};
+use concord_cli::report::{Page, check_quick};
+use concord_cli::text::{GREEN, RED};
 use concord_cli::{Console, exit};
 use concord_goals::criterion_home;
 
@@ -69,7 +71,7 @@ struct CheckedModel {
 impl Report {
     pub(super) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         // The reports give state spaces and shortest counterexamples, which a sample does not have.
-        let registry = &registry.with_sampled(|_| None);
+        let registry = &registry.clone().with_sampled(|_| None);
         if let Some(written) = self.page.write(registry, console)? {
             return Ok(written);
         }

@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 
 use concord_cli::exit;
-use concord_cli::internal::{BOLD, GREEN, RED, YELLOW, counted, grouped, seconds};
+use concord_cli::text::{BOLD, GREEN, RED, YELLOW, counted, grouped, seconds};
 use serde::Serialize;
 
 use crate::commands::plot::{self, Axis, Diagram, Line};

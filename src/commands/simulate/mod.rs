@@ -9,7 +9,12 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 use clap::{Arg, Args};
-use concord_cli::internal::{Bar, Format, RandomWalks, Registry, counted, is_stream, write_file};
+use concord_cli::check::Bar;
+use concord_cli::files::{is_stream, write as write_file};
+use concord_cli::options::Format;
+use concord_cli::registry::Registry;
+use concord_cli::simulate::RandomWalks;
+use concord_cli::text::counted;
 use concord_cli::{Console, exit};
 
 use crate::models::scale::{self, Core, Scenario, Verdict};

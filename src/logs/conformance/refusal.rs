@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
 use concord_search::counterexample::explanation::Saved;
-use concord_search::counterexample::format::{Counterexample, Origin};
+use concord_search::counterexample::format::Origin;
 use concord_search::counterexample::path::Path;
 use concord_search::counterexample::rerun::EXPLAINED;
 use concord_search::counterexample::walk::explain;
@@ -238,7 +238,7 @@ impl Refusal {
                 format!("After these steps comes {}: {}.", self.place, self.why);
             explanation.unexplained = line.map(|line| json!(Unexplained { line, hidden }));
             Saved {
-                counterexample: Counterexample::new(model, &origin, &property, &path, None),
+                counterexample: origin.counterexample(model, &property, &path, None),
                 explanation: Some(explanation),
             }
         }))

@@ -22,7 +22,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 pub use crate::audit::Audit;
-use concord_checker::registry::{Named, model};
+use concord_checker::registry::{Named, model, with_former_network};
 use concord_search::limits::Limits;
 
 use child::{Connection, JsonSnapshots};
@@ -113,7 +113,7 @@ impl ForeignNode {
                 simplified_check(table, scenario, &features).diagnostics(self.diagnostics.clone());
             let simulator = NodeSimulator::new(table, self.sessions.clone(), scenario, &features);
             let real = with_prover(real, &self.diagnostics, &features).simulator(simulator);
-            models.push(model("node/cluster", real).former(former));
+            models.push(with_former_network(model("node/cluster", real), former));
         }
         if let Some(options) = &scenario.crdt {
             let check = crdt::check(table, &self.sessions, scenario, options, &features);

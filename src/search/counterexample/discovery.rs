@@ -40,14 +40,12 @@ impl Discovery {
 
 impl Counterexample {
     /// Returns the bounds without the record of the walks.
-    #[doc(hidden)]
     #[must_use]
     pub fn shown_bounds(&self) -> Bounds {
         self.bounds_without(&[SEED, COUNT, DEPTH])
     }
 
     /// Returns whether one search or simulation could have found both counterexamples.
-    #[doc(hidden)]
     #[must_use]
     pub fn shares_run_with(&self, other: &Self) -> bool {
         let own = [COUNT, simulator::SEED];

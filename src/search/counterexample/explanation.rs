@@ -37,11 +37,9 @@ pub struct Explanation {
     pub conclusion: Vec<String>,
     /// For the accepted prefix of a rejected log, the first rejected line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub unexplained: Option<Value>,
     /// For a node in another language, the keys of its scenario.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub scenario: Option<serde_json::Map<String, Value>>,
 }
 
@@ -66,7 +64,6 @@ pub struct Explained {
 
 impl Explained {
     /// Returns the words that follow the step's text to give its time, or nothing if it has none.
-    #[doc(hidden)]
     #[must_use]
     pub fn time_suffix(&self) -> String {
         let suffix = |nanos| format!(" (at {:?})", std::time::Duration::from_nanos(nanos));
@@ -87,7 +84,6 @@ impl Explained {
 
 impl Explanation {
     /// Returns an explanation that has a diagram but no states.
-    #[doc(hidden)]
     pub fn drawn(lanes: Vec<Lane>, marks: Vec<Vec<Mark>>) -> Self {
         let steps = marks
             .into_iter()
@@ -125,26 +121,6 @@ impl Explanation {
         states
     }
 
-    /// Returns a copy whose states have only the selected parts. For `concord-cli`; not public API.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn selected(&self, selection: Selection<'_>) -> Self {
-        let select = |state| selection.apply(state).unwrap_or_else(|| json!({}));
-        let states = self.states();
-        let states = Vec::from_iter(states.iter().map(select));
-        let steps = self.steps.iter().zip(states.windows(2));
-        let steps = steps.map(|(step, pair)| Explained {
-            time: step.time,
-            new_text: step.new_text.clone(),
-            ..Explained::new(&pair[0], &pair[1], step.marks.clone())
-        });
-        Explanation {
-            start: states[0].clone(),
-            steps: steps.collect(),
-            ..self.clone()
-        }
-    }
-
     /// Returns each step's changes to the state, one per line.
     #[must_use]
     pub fn changes(&self) -> Vec<Vec<String>> {
@@ -153,6 +129,27 @@ impl Explanation {
         pairs
             .map(|pair| readable::changes(&pair[0], &pair[1]))
             .collect()
+    }
+}
+
+impl Selection<'_> {
+    /// Returns a copy of an explanation whose states have only the selected parts.
+    #[must_use]
+    pub fn of(&self, explanation: &Explanation) -> Explanation {
+        let select = |state| self.apply(state).unwrap_or_else(|| json!({}));
+        let states = explanation.states();
+        let states = Vec::from_iter(states.iter().map(select));
+        let steps = explanation.steps.iter().zip(states.windows(2));
+        let steps = steps.map(|(step, pair)| Explained {
+            time: step.time,
+            new_text: step.new_text.clone(),
+            ..Explained::new(&pair[0], &pair[1], step.marks.clone())
+        });
+        Explanation {
+            start: states[0].clone(),
+            steps: steps.collect(),
+            ..explanation.clone()
+        }
     }
 }
 
@@ -179,18 +176,28 @@ impl Saved {
             }
         })
     }
+}
 
-    /// Converts the counterexample for the notice of a run that has not ended. `earlier` is the number of the run's
+impl From<Counterexample> for Saved {
+    fn from(counterexample: Counterexample) -> Self {
+        Saved {
+            counterexample,
+            explanation: None,
+        }
+    }
+}
+
+impl Provisional {
+    /// Converts a counterexample for the notice of a run that has not ended. `earlier` is the number of the run's
     /// earlier counterexamples to the same property.
-    #[doc(hidden)]
     #[must_use]
-    pub fn provisional(&self, earlier: usize) -> Provisional {
-        let found = &self.counterexample;
+    pub fn of(saved: &Saved, earlier: usize) -> Self {
+        let found = &saved.counterexample;
         let steps = readable::counted(found.steps.len(), "step");
         Provisional {
             summary: format!("{} is violated in {steps}", found.property),
             earlier,
-            saved: serde_json::to_value(self).expect("a counterexample has a JSON form"),
+            saved: serde_json::to_value(saved).expect("a counterexample has a JSON form"),
         }
     }
 }

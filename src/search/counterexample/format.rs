@@ -12,7 +12,6 @@ use crate::simulator::{EventKind, SEED};
 pub const CORRECT: &str = "correct";
 
 /// Returns the name of a model, followed by `@` and the variant unless that is [`CORRECT`].
-#[doc(hidden)]
 #[must_use]
 pub fn run_name(model: &str, variant: &str) -> String {
     match variant {
@@ -73,23 +72,20 @@ impl Origin<'_> {
     pub fn system(&self) -> &str {
         self.model.split('/').next().unwrap_or(self.model)
     }
-}
 
-impl Counterexample {
     /// Records a path that violates a property. With `cycle_start`, the steps from that index on repeat forever.
-    #[doc(hidden)]
-    pub fn new(
+    pub fn counterexample(
+        &self,
         model: &Description<'_>,
-        origin: &Origin<'_>,
         property: &PropertyInfo,
         path: &Path,
         cycle_start: Option<usize>,
-    ) -> Self {
+    ) -> Counterexample {
         Counterexample {
             schema: SCHEMA.to_owned(),
-            system: origin.system().to_owned(),
-            model: origin.model.to_owned(),
-            variant: origin.variant.to_owned(),
+            system: self.system().to_owned(),
+            model: self.model.to_owned(),
+            variant: self.variant.to_owned(),
             bounds: model.schema().bounds.clone(),
             property: property.doc.name.to_owned(),
             kind: property.kind,
@@ -99,10 +95,11 @@ impl Counterexample {
             cycle_start,
         }
     }
+}
 
+impl Counterexample {
     /// Returns whether the path ends in a failure of the model's code, such as a panic. Its actions are then saved as
     /// indices.
-    #[doc(hidden)]
     pub fn is_failure(&self) -> bool {
         self.property == COMPUTABLE
     }
@@ -122,8 +119,7 @@ impl Counterexample {
     }
 
     /// Returns the index of the violated property among the model's properties.
-    #[doc(hidden)]
-    pub fn property_in(&self, model: &Description<'_>) -> Option<usize> {
+    pub(super) fn property_in(&self, model: &Description<'_>) -> Option<usize> {
         let mut properties = model.properties.iter();
         properties.position(|known| known.doc.name == self.property)
     }

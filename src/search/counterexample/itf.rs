@@ -19,14 +19,13 @@ impl Counterexample {
     /// For a liveness violation, `loop` is the index of the state that the last state repeats.
     ///
     /// These are the displayed states. For a trace that can be validated against the model, use
-    /// `Subject::itf`.
+    /// `concord graph --format itf`.
     #[must_use]
     pub fn to_itf(&self, explanation: &Explanation) -> String {
         self.itf_of(explanation.states())
     }
 
     /// Returns the ITF trace with these states: the initial one, and one for each step.
-    #[doc(hidden)]
     pub fn itf_of(&self, mut states: Vec<Value>) -> String {
         // ITF reserves names that begin with `#`.
         let are_variables =

@@ -8,6 +8,7 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
+use super::earlier_releases::is_former_text;
 use super::format::Counterexample;
 use super::path::Path;
 use super::rerun::EXPLAINED;
@@ -16,9 +17,6 @@ use crate::readable;
 
 /// The maximum number of steps that are tried beyond the length of the counterexample.
 const MAX_DETOURS: usize = 20_000;
-
-/// The text of a stuttering step in files from earlier releases.
-const OLD_STUTTER_TEXT: &str = "nothing happens any more";
 
 /// The kind of evidence that a model's action matches a saved step, strongest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -197,15 +195,8 @@ impl Matcher<'_> {
         let has_reason = self.recorded.is_failure() && saved.starts_with(&format!("{text} ("));
         let is_reordered =
             || text.len() == saved.len() && text.contains('{') && items(&text) == items(saved);
-        let is_stutter = matches!(action, Action::Stutter) && saved == OLD_STUTTER_TEXT;
-        // Earlier releases truncated long messages.
-        let is_truncated = saved.split_once('…').is_some_and(|(head, tail)| {
-            head.contains(['{', '['])
-                && !text.contains('…')
-                && text.starts_with(head)
-                && text.ends_with(tail)
-        });
-        let is_same = text == *saved || has_reason || is_stutter || is_truncated || is_reordered();
+        let is_same =
+            text == *saved || has_reason || is_former_text(action, &text, saved) || is_reordered();
         (!is_same).then_some(text)
     }
 }

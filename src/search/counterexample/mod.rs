@@ -4,6 +4,7 @@ pub mod abbreviations;
 mod breach;
 mod cause;
 pub mod discovery;
+pub mod earlier_releases;
 pub mod explanation;
 pub mod follow;
 pub mod format;

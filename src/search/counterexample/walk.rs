@@ -1,6 +1,5 @@
 //! Replays a path to explain it, and lists the actions that are enabled at its end.
 
-use serde::Serialize;
 use serde_json::Value;
 
 use super::breach::breaches;
@@ -14,21 +13,34 @@ use crate::model::{Description, Lane, MarkKind, State};
 use crate::readable;
 
 /// A path that a user extends one step at a time, as in `explore`.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Walk {
-    /// The number of the model's initial states.
-    pub beginnings: usize,
+    /// The digests of the model's initial states.
+    pub beginnings: Vec<String>,
     pub steps: Vec<Step>,
     pub explanation: Explanation,
     /// The actions that are enabled in the last state.
     pub enabled: Vec<Enabled>,
     /// The invariants that the last state violates.
     pub violated: Vec<String>,
+    /// The properties that the walk violates: invariants in any of its states, and liveness properties by a terminal
+    /// state or a cycle at its end.
+    pub violations: Vec<Violation>,
+}
+
+/// The part of a walk that violates a property.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Violation {
+    pub property: &'static str,
+    /// The number of steps: all of them, unless only an earlier state violates an invariant.
+    pub length: usize,
+    /// The index of the first step that repeats forever.
+    pub cycle_start: Option<usize>,
 }
 
 /// An enabled action.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Enabled {
     /// The action, as its model serialises it.
     pub action: Value,
@@ -54,13 +66,34 @@ pub fn walk(model: &Description<'_>, beginning: usize, values: &[Value]) -> Resu
     let violated =
         (0..model.properties.len()).filter(|at| path.violates_at(model, *at, values.len()));
     Ok(Walk {
-        beginnings: initial.len(),
+        beginnings: initial.iter().map(|state| model.digest(state)).collect(),
         steps: path.steps(model, false),
         explanation: explain(model, &path),
         enabled: enabled.collect(),
         violated: violated
             .map(|at| model.properties[at].doc.name.to_owned())
             .collect(),
+        violations: (0..model.properties.len())
+            .filter_map(|property| violation(model, &path, property))
+            .collect(),
+    })
+}
+
+fn violation(model: &Description<'_>, path: &Path, index: usize) -> Option<Violation> {
+    let property = &model.properties[index];
+    let mut length = path.actions.len();
+    let mut cycle_start = None;
+    if property.kind.is_liveness() {
+        let cycles = (0..length).filter(|start| path.closes(*start));
+        let mut endings = cycles.map(Some).chain([None]);
+        cycle_start = endings.find(|start| path.objection(model, index, *start).is_none())?;
+    } else if !path.violates_at(model, index, length) {
+        length = (0..length).find(|at| path.violates_at(model, index, *at))?;
+    }
+    Some(Violation {
+        property: property.doc.name,
+        length,
+        cycle_start,
     })
 }
 
@@ -147,15 +180,6 @@ pub fn has_saved_texts(model: &Description<'_>, found: &Counterexample) -> bool 
     result == Some(true)
 }
 
-/// Returns why a counterexample may be no execution of the real system. Earlier releases have saved such paths.
-pub fn doubt(model: &Description<'_>, found: &Counterexample) -> Option<String> {
-    with_path(model, found, |matcher, path| {
-        let model = matcher.model;
-        let property = &model.properties[found.property_in(model)?];
-        model.spurious(property, &path.states, &path.actions, found.cycle_start)
-    })
-}
-
 /// Converts each state of a counterexample to JSON. Returns `None` if the model no longer reaches the saved states.
 pub fn state_values(
     model: &Description<'_>,
@@ -175,7 +199,7 @@ pub fn state_values(
 }
 
 /// Replays a counterexample and passes its path to `read`. Returns `None` if its steps cannot be taken.
-fn with_path<T>(
+pub(super) fn with_path<T>(
     model: &Description<'_>,
     found: &Counterexample,
     read: impl FnOnce(&Matcher<'_>, &Path) -> Option<T>,

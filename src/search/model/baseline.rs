@@ -1,11 +1,9 @@
-//! Stateright's own searches and Explorer on the same model, as a baseline for tests and benchmarks.
+//! Stateright's own searches on the same model, as a baseline for tests and benchmarks.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::net::TcpListener;
 use std::sync::Arc;
 
-use stateright::{Checker, Model, Path, Property};
+use stateright::{Checker, Model, Property};
 
 use super::schema::Schema;
 use super::{
@@ -43,13 +41,6 @@ pub fn peer_depth_first<M: Checkable>(model: M) -> Peer {
     Baseline::of(Arc::new(model), &Definition::declared()).search(Traversal::DepthFirst)
 }
 
-/// Serves stateright's Explorer for `model` at `address` until the process exits.
-pub fn explore<M: Checkable>(model: M, address: &str) -> io::Result<()> {
-    let mut baseline = Baseline::of(Arc::new(model), &Definition::declared());
-    baseline.describe = M::describe;
-    baseline.serve(address)
-}
-
 /// The search order of a baseline run of stateright.
 #[derive(Clone, Copy)]
 pub enum Traversal {
@@ -62,7 +53,6 @@ pub struct Baseline<M: Model> {
     model: Arc<M>,
     properties: Vec<(PropertyInfo, Condition<M>)>,
     boundary: Option<Condition<M>>,
-    describe: fn(&M, &M::Action) -> String,
 }
 
 impl<M: Searchable> Baseline<M> {
@@ -78,7 +68,6 @@ impl<M: Searchable> Baseline<M> {
             model,
             properties,
             boundary: definition.boundary.clone(),
-            describe: M::format_action,
         }
     }
 
@@ -91,17 +80,6 @@ impl<M: Searchable> Baseline<M> {
             }
             Traversal::DepthFirst => Self::results(&checker.spawn_dfs().join()),
         }
-    }
-
-    /// Serves stateright's Explorer at `address` until the process exits.
-    pub fn serve(self, address: &str) -> io::Result<()>
-    where
-        M::Action: Send + Sync,
-    {
-        // The Explorer panics if it cannot listen; trying first turns that into an error.
-        drop(TcpListener::bind(address)?);
-        self.checker().serve(address);
-        Ok(())
     }
 
     fn results(checker: &impl Checker<Self>) -> Peer {
@@ -148,18 +126,6 @@ impl<M: Searchable> Model for Baseline<M> {
 
     fn within_boundary(&self, state: &M::State) -> bool {
         is_within(self.boundary.as_ref(), &*self.model, state)
-    }
-
-    fn format_action(&self, action: &M::Action) -> String {
-        (self.describe)(&self.model, action)
-    }
-
-    fn format_step(&self, state: &M::State, action: M::Action) -> Option<String> {
-        self.model.format_step(state, action)
-    }
-
-    fn as_svg(&self, path: Path<M::State, M::Action>) -> Option<String> {
-        self.model.as_svg(path)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {

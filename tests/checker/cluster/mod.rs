@@ -1,15 +1,13 @@
 //! Tests of the cluster model, with a replicated register as the protocol.
 
-#![expect(deprecated, reason = "`check` takes a borrowed model")]
-
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use concord_checker::borrowed::check;
+use concord_checker::Check;
 use concord_checker::cluster::{
     Action, ActionOf, Client, Cluster, ClusterBounds, Faults, Order, Publications, State, Timers,
     token,
 };
-use concord_checker::engine::Job;
+use concord_checker::registry::{self, Budget};
 use concord_search::limits::Limits;
 use concord_search::model::{Checkable, Claim, Verdict};
 use concord_search::readable;
@@ -807,11 +805,8 @@ fn properties_can_read_state_fields_directly() {
         ..Faults::default()
     };
     let model = Cluster::new(Register::CORRECT, bounds(&[2], faults), reached);
-    let job = Job {
-        model: "toy/register",
-        variant: None,
-    };
-    let outcome = check(&model, job, &Limits::default(), &());
+    let named = registry::model("toy/register", Check::declared(model));
+    let outcome = named.check(None, Budget::Quick, &Limits::default(), &());
     for property in &outcome.run.properties {
         assert_eq!(property.verdict, Verdict::Reached, "{}", property.name);
     }

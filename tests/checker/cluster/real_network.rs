@@ -326,7 +326,7 @@ fn second_search_finds_what_one_timer_message_hides() {
     for _ in 0..2 {
         let outcome = named.check(None, Budget::Quick, &Limits::default(), &());
         assert_eq!(
-            named.rerun(&outcome.counterexamples[0]).verdict,
+            crate::engine::replay(&named, &outcome.counterexamples[0]).verdict,
             RerunVerdict::Confirmed
         );
     }

@@ -11,13 +11,13 @@ use concord_checker::cluster::{
 use concord_checker::engine::{Judgement, Outcome};
 use concord_checker::registry::{Budget, Named, Reduction, Subject as _, model};
 use concord_search::counterexample::explanation::Saved;
-use concord_search::counterexample::rerun::Reproduction;
+use concord_search::counterexample::rerun::RerunKind;
 use concord_search::disk::Disk;
 use concord_search::model::{Claim, Fairness, Verdict};
 use serde::Serialize;
 use stateright::Model;
 
-use super::{counterexample, run, stable, threads};
+use super::{counterexample, replay, run, stable, threads};
 
 thread_local! {
     static RECEIVED: Cell<usize> = const { Cell::new(0) };
@@ -195,7 +195,7 @@ fn panics_and_nondeterminism_of_a_replica_are_counterexamples() {
         let outcome = outcome(&named);
         let found = counterexample(&outcome, "every step can be computed");
         assert!(found.steps[1].text.contains(why), "{found:?}");
-        assert_eq!(named.reproduce(found, None), Reproduction::Confirmed);
+        assert_eq!(replay(&named, found).kind, RerunKind::Confirmed);
         assert_eq!(named.explain(found).unwrap().steps.len(), 2);
     }
 }
@@ -253,7 +253,7 @@ fn bounds_and_symmetry_of_a_clone_leave_the_original_unchanged() {
     assert!(outcome(&changed).run.states < full.run.states);
 
     let found = &full.counterexamples[0];
-    assert_eq!(original.reproduce(found, None), Reproduction::Confirmed);
+    assert_eq!(replay(&original, found).kind, RerunKind::Confirmed);
     assert_eq!(stable(&outcome(&original)), before);
 }
 
@@ -264,8 +264,8 @@ fn stuttering_counterexamples_replay_in_both_formats() {
     // Format 2 names actions by position, and digests `Debug` text.
     let saved = Saved::read(include_bytes!("format2_cluster.json")).unwrap();
     for found in [counterexample(&current, "stays"), &saved.counterexample] {
-        let replayed = model("gossip", check()).reproduce(found, None);
-        assert_eq!(replayed, Reproduction::Confirmed);
+        let replayed = replay(&model("gossip", check()), found).kind;
+        assert_eq!(replayed, RerunKind::Confirmed);
     }
 }
 
@@ -316,7 +316,7 @@ fn undeclared_kinds_and_messages_without_json_are_tolerated() {
     let named = model("echo", silent);
     let found = &outcome(&named).counterexamples[0];
     assert_eq!((&*found.property, found.steps.len()), ("silent", 3));
-    assert_eq!(named.reproduce(found, None), Reproduction::Confirmed);
+    assert_eq!(replay(&named, found).kind, RerunKind::Confirmed);
 
     let mut fair = cluster();
     fair.claims = |_| {
@@ -345,11 +345,8 @@ fn rerun_with_an_added_client_reports_differing_states() {
     };
     let before = outcome(&named(&[(1, &[9])]));
     for added in [(0, &[1][..]), (1, &[1, 2])] {
-        let result = named(&[added, (1, &[9])]).reproduce(counterexample(&before, "low"), None);
-        assert!(
-            matches!(result, Reproduction::StatesDiffer { .. }),
-            "{result:?}"
-        );
+        let result = replay(&named(&[added, (1, &[9])]), counterexample(&before, "low")).kind;
+        assert_eq!(result, RerunKind::StatesDiffer);
     }
 }
 

@@ -8,12 +8,13 @@ use concord_search::defects::{Defect, start_lookahead_early, with};
 use crate::fixtures::cluster::{bounds, claims};
 use crate::fixtures::register::Register;
 use crate::fixtures::{gossip, two_phase};
-use concord_checker::borrowed::check;
 use concord_checker::cluster::{Cluster, Faults};
 use concord_checker::engine::Job;
 use concord_search::limits::Limits;
 use concord_search::model::baseline::peer;
 use concord_search::model::{Checkable, Claim, Fairness, Verdict};
+
+use super::check;
 
 /// Returns a correct cluster whose liveness property holds only under fairness.
 fn cluster() -> impl Checkable {

@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use concord_checker::Check;
-use concord_checker::borrowed::check_on_disk;
 use concord_checker::engine::{Job, Judgement, Outcome};
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
@@ -17,7 +16,7 @@ use concord_search::model::Checkable;
 use stateright::Model;
 
 use super::line::Line;
-use super::{run, run_variant, stable, threads};
+use super::{check_on_disk, run, run_variant, stable, threads};
 use crate::fixtures::gossip;
 use crate::fixtures::two_phase::of_managers;
 

@@ -5,7 +5,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use concord_checker::Check;
-use concord_checker::borrowed::check_distributed;
 use concord_checker::engine::Outcome;
 use concord_distributed::Process;
 use concord_search::disk::Disk;
@@ -15,7 +14,7 @@ use concord_search::model::Checkable;
 
 use super::disk::JOB;
 use super::line::Line;
-use super::{run, stable, threads};
+use super::{check_distributed, run, stable, threads};
 use crate::fixtures::two_phase::of_managers;
 use crate::fixtures::{gossip, together};
 

@@ -3,12 +3,11 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use concord_checker::Check;
-use concord_checker::engine::{Judgement, Outcome};
-use concord_checker::registry::{
-    Budget, Named, Precompiled, Subject as _, erased_model_with, model_with,
-};
+use concord_checker::engine::{Backend, Judgement, Outcome};
+use concord_checker::registry::{Budget, Named, Precompiled, Subject as _, model_with};
 use concord_search::disk::Disk;
-use concord_search::model::Searchable;
+use concord_search::model::{Bounds, Checkable, Claim};
+use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use super::{stable, threads};
@@ -19,12 +18,12 @@ fn outcome(model: &Named) -> Outcome {
 }
 
 /// Asserts that both searches give equal results, in memory and on disk, and returns their judgement.
-fn agreed<M: Searchable>(check: fn(Budget) -> Check<M>) -> Judgement {
+fn agreed<M: Checkable>(check: fn(Budget) -> Check<M>) -> Judgement {
     let expected = outcome(&model_with("fixture", check, Vec::new()));
-    let erased = erased_model_with("fixture", check, Vec::new());
+    let erased = Named::from(Precompiled::new("fixture", check, Vec::new()));
     assert_eq!(stable(&outcome(&erased)), stable(&expected));
-    let disk = Disk::temporary().spill_at(100);
-    let on_disk = erased.check_on_disk(None, Budget::Quick, &threads(1), &disk, &());
+    let disk = Backend::Disk(Disk::temporary().spill_at(100));
+    let on_disk = erased.search(None, Budget::Quick, &threads(1), &disk, &());
     assert_eq!(stable(&on_disk.unwrap()), stable(&expected));
     expected.run.judgement()
 }
@@ -65,7 +64,7 @@ fn unregistered_precompiled_check_is_an_error() {
 /// Counts to 5 by a function. Its action `Never` is listed, but always disabled.
 struct Counting(fn(u32) -> u32);
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Action {
     Count,
     Never,
@@ -85,6 +84,29 @@ impl Model for Counting {
 
     fn next_state(&self, state: &u32, action: Action) -> Option<u32> {
         (action == Action::Count && *state < 5).then(|| self.0(*state))
+    }
+}
+
+// Only so that it can be precompiled. `Check::new` calls none of these methods.
+impl Checkable for Counting {
+    fn bounds(&self) -> Bounds {
+        Bounds::new()
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    fn kind_of(&self, _: &Action) -> &'static str {
+        "any"
+    }
+
+    fn describe(&self, _: &Action) -> String {
+        String::new()
+    }
+
+    fn claims(&self) -> Vec<Claim<Self>> {
+        Vec::new()
     }
 }
 
@@ -111,7 +133,7 @@ fn erased_search_reports_panics() {
 fn erased_search_detects_nondeterminism() {
     static CALLS: AtomicU32 = AtomicU32::new(10);
     let check = |_| counting(|_| CALLS.fetch_add(1, Ordering::Relaxed));
-    let outcome = outcome(&erased_model_with("fixture", check, Vec::new()));
+    let outcome = outcome(&Named::from(Precompiled::new("fixture", check, Vec::new())));
     assert_eq!(outcome.run.judgement(), Judgement::Fail);
     let property = &outcome.counterexamples[0].property;
     assert_eq!(property, "every step can be computed");

@@ -1,7 +1,5 @@
 //! Tests of the search, on models small enough to be obvious.
 
-#![expect(deprecated, reason = "`check` takes a borrowed model")]
-
 mod assumptions;
 mod builder;
 mod clusters;
@@ -29,13 +27,83 @@ mod soundness;
 mod two_phase;
 mod walks;
 
-use concord_checker::borrowed::{check, rerun};
-use concord_checker::engine::{Job, Outcome, PropertyVerdict};
+use std::collections::BTreeSet;
+
+use concord_checker::engine::{Backend, Job, Outcome, PropertyVerdict, search_unaudited};
+use concord_checker::registry::Subject;
+use concord_distributed::Process;
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::{Rerun, RerunVerdict};
-use concord_search::limits::Limits;
-use concord_search::model::{Checkable, Verdict};
+use concord_search::counterexample::rerun::{self, Rerun, RerunKind};
+use concord_search::counterexample::walk::walk;
+use concord_search::disk::Disk;
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Observer};
+use concord_search::model::{Checkable, Description, Verdict};
 use serde_json::Value;
+
+fn check<M: Checkable>(
+    model: &M,
+    job: Job<'_>,
+    limits: &Limits,
+    observer: &dyn Observer,
+) -> Outcome {
+    search_unaudited(
+        &Description::of(model),
+        job,
+        limits,
+        &Backend::Memory,
+        observer,
+    )
+    .unwrap()
+}
+
+fn check_on_disk<M: Checkable>(
+    model: &M,
+    job: Job<'_>,
+    limits: &Limits,
+    disk: &Disk,
+    observer: &dyn Observer,
+) -> Result<Outcome, SearchError> {
+    let backend = Backend::Disk(disk.clone());
+    search_unaudited(&Description::of(model), job, limits, &backend, observer)
+}
+
+fn check_distributed<M: Checkable>(
+    model: &M,
+    job: Job<'_>,
+    limits: &Limits,
+    process: &Process,
+    observer: &dyn Observer,
+) -> Result<Outcome, SearchError> {
+    let backend = Backend::Distributed(process.clone());
+    search_unaudited(&Description::of(model), job, limits, &backend, observer)
+}
+
+/// Replays a counterexample on an unaudited model, without seeking other steps.
+fn rerun<M: Checkable>(model: &M, found: &Counterexample) -> Rerun {
+    rerun::replay(&Description::of(model), found, None, None)
+}
+
+/// Replays a counterexample on a registered model, without seeking other steps.
+pub(crate) fn replay(model: &dyn Subject, found: &Counterexample) -> Rerun {
+    model
+        .rerun(&[&found.clone().into()], None)
+        .unwrap()
+        .remove(0)
+}
+
+/// Returns the properties that these actions violate from any initial state, or why none can take them.
+fn violated_by<M: Checkable>(model: &M, actions: &[Value]) -> Result<Vec<&'static str>, String> {
+    let model = Description::of(model);
+    let walks = (0..model.initial().len()).map(|beginning| walk(&model, beginning, actions));
+    let walks = Vec::from_iter(walks);
+    if walks.iter().all(Result::is_err) {
+        walks[0].clone()?;
+    }
+    let violations = walks.iter().flatten().flat_map(|walk| &walk.violations);
+    let names = BTreeSet::from_iter(violations.map(|it| it.property));
+    Ok(Vec::from_iter(names))
+}
 
 /// Checks `model`, expecting all its properties to hold.
 fn run<M: Checkable>(model: &M, limits: &Limits) -> Outcome {
@@ -79,12 +147,7 @@ fn counterexample<'a>(outcome: &'a Outcome, name: &str) -> &'a Counterexample {
 /// Asserts that every counterexample in `outcome` replays on `model`.
 fn assert_reproduces<M: Checkable>(model: &M, outcome: &Outcome) {
     for counterexample in &outcome.counterexamples {
-        let confirmed = Rerun {
-            verdict: RerunVerdict::Confirmed,
-            step: None,
-            message: None,
-        };
-        assert_eq!(rerun(model, counterexample), confirmed);
+        assert_eq!(rerun(model, counterexample).kind, RerunKind::Confirmed);
     }
 }
 

@@ -1,10 +1,8 @@
 //! Tests that liveness checking agrees with a brute-force oracle on random graphs.
 
 use concord_checker::Check;
-use concord_checker::borrowed::trial;
 use concord_checker::engine::Walks;
 use concord_distributed::Process;
-use concord_search::counterexample::rerun::Trial;
 use concord_search::disk::Disk;
 use concord_search::model::{Fairness, Verdict};
 use fuzzer::{full, sized};
@@ -16,7 +14,9 @@ use proptest::test_runner::RngSeed;
 use super::disk::on_disk;
 use super::distributed::{outcomes, spilling};
 use super::graph::{Arrow, Form, Graph, KINDS};
-use super::{assert_reproduces, counterexample, oracle, run, stable, threads, verdict};
+use super::{
+    assert_reproduces, counterexample, oracle, run, stable, threads, verdict, violated_by,
+};
 use crate::fixtures::together;
 
 const FAIRNESS: [Fairness; 6] = [
@@ -130,8 +130,7 @@ proptest! {
                 let found = counterexample(&outcome, "live");
                 oracle::assert_violates(&graph, found);
                 assert_reproduces(&graph, &outcome);
-                let violated = vec!["live"];
-                prop_assert_eq!(trial(&graph, &found.actions()), Trial::Executed { violated });
+                prop_assert_eq!(violated_by(&graph, &found.actions()), Ok(vec!["live"]));
             }
         }
     }

@@ -1,13 +1,12 @@
 //! Tests of replaying counterexamples, on the original model and on changed ones.
 
-use concord_checker::borrowed::{rerun, trial};
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::{Rerun, RerunVerdict, Trial};
+use concord_search::counterexample::rerun::{Rerun, RerunVerdict};
 use serde_json::json;
 
 use super::graph::{Graph, arrow, plain};
 use super::line::Line;
-use super::{counterexample, run, threads};
+use super::{counterexample, rerun, run, threads, violated_by};
 
 fn lasso() -> (Graph, Counterexample) {
     let arrows = [plain(0, 1), plain(1, 1), arrow(1, 2, "a", 0), plain(0, 3)];
@@ -118,30 +117,27 @@ fn rerun_with_unknown_schema_property_or_action_is_unusable() {
 }
 
 #[test]
-fn trial_accepts_a_cycle_that_fairness_excludes() {
+fn walk_accepts_a_cycle_that_fairness_excludes() {
     let (graph, found) = lasso();
     let actions = found.actions();
-    let violated = vec!["live"];
-    assert_eq!(trial(&graph, &actions), Trial::Executed { violated });
-    let fair = trial(&graph.clone().weak(&["a"]), &actions);
-    assert_eq!(fair, Trial::Executed { violated: vec![] });
-    assert!(fair.is_harmless());
+    assert_eq!(violated_by(&graph, &actions), Ok(vec!["live"]));
+    assert_eq!(violated_by(&graph.weak(&["a"]), &actions), Ok(vec![]));
 }
 
 #[test]
-fn trial_reports_the_disabled_step() {
+fn walk_reports_the_disabled_step() {
     let (mut graph, found) = lasso();
     graph.arrows.remove(1);
-    let trial = trial(&graph, &found.actions());
-    assert_eq!(trial, Trial::NotEnabled { step: 1 });
-    assert!(trial.is_harmless());
+    let error = violated_by(&graph, &found.actions()).unwrap_err();
+    assert!(error.starts_with("step 2 is not possible"), "{error}");
 }
 
 #[test]
-fn trial_checks_every_state_of_the_path() {
+fn walk_checks_every_state_of_the_path() {
+    let line = Line::to(30);
     let four = vec![json!(null); 4];
-    let violated = vec!["below_three"];
-    assert_eq!(trial(&Line::to(30), &four), Trial::Executed { violated });
-    assert!(trial(&Line::to(30), &four[..2]).is_harmless());
-    assert!(!trial(&Line::to(30), &[json!(5)]).is_harmless());
+    assert_eq!(violated_by(&line, &four), Ok(vec!["below_three"]));
+    assert_eq!(violated_by(&line, &four[..2]), Ok(vec![]));
+    let error = violated_by(&line, &[json!(5)]).unwrap_err();
+    assert!(!error.contains("is not possible"), "{error}");
 }

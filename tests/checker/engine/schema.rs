@@ -60,9 +60,8 @@ fn counterexample_json_matches_the_schema() {
 
 #[test]
 fn rerun_json_matches_the_schema() {
-    let document = serde_json::to_string(&Rerun::unusable("why").document("x.json")).unwrap();
-    let expected =
-        r#"{"schema":"concord.rerun/1","file":"x.json","verdict":"unusable","step":null}"#;
+    let document = serde_json::to_string(&Rerun::unusable("why").document("x.json", None)).unwrap();
+    let expected = r#"{"schema":"concord.rerun/1","file":"x.json","verdict":"unusable","step":null,"result":"unusable","message":"why"}"#;
     assert_eq!(document, expected);
 }
 

@@ -1,6 +1,5 @@
 //! Tests that concord finds the published number of states of classic models, as stateright and Spin do.
 
-#![expect(deprecated, reason = "`check` takes a borrowed model")]
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 mod outgrown;
@@ -17,12 +16,11 @@ use classics::grid::Grid;
 use classics::paxos;
 use classics::two_phase::TwoPhase;
 use concord_checker::Check;
-use concord_checker::borrowed::check;
-use concord_checker::engine::{Job, Judgement, Outcome};
+use concord_checker::engine::{Backend, Job, Judgement, Outcome, search_unaudited};
 use concord_search::disk::Disk;
 use concord_search::limits::Limits;
 use concord_search::model::baseline::peer;
-use concord_search::model::{Checkable, Verdict};
+use concord_search::model::{Checkable, Description, Verdict};
 use fuzzer::{full, sized, soak};
 use stateright::{Checker as _, Model};
 
@@ -36,7 +34,7 @@ fn checked<M: Checkable>(model: &M) -> Outcome {
         threads: 2,
         ..Limits::default()
     };
-    check(model, job, &limits, &())
+    search_unaudited(&Description::of(model), job, &limits, &Backend::Memory, &()).unwrap()
 }
 
 /// Asserts that concord and stateright find this number of states and this depth, and agree on the verdicts.

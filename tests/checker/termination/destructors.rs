@@ -14,7 +14,7 @@ use concord_checker::engine::Walks;
 use concord_checker::processes::{Part, Parts, Processes};
 use concord_checker::registry::model;
 use concord_cli::command_with;
-use concord_cli::internal::with_process_console;
+use concord_cli::console::with_process_console;
 use concord_node::{Context, Node, Nodes, Scenario};
 use concord_search::disk::Disk;
 use serde::{Deserialize, Serialize};

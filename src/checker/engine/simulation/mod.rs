@@ -123,7 +123,7 @@ pub struct Simulated {
 }
 
 impl Simulated {
-    /// Runs a simulation, and returns its verdicts and coverage; see [`crate::borrowed::simulate`].
+    /// Runs a simulation, and returns its verdicts and coverage.
     pub(crate) fn run(plan: &Plan<'_>, model: &Description<'_>) -> Self {
         let findings = plan.simulate(model);
         Simulated {

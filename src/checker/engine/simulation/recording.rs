@@ -84,7 +84,7 @@ pub(super) fn save(
     let mut properties = model.properties.iter();
     let property = properties.find(|known| known.doc.name == property);
     let property = property.expect("only checked properties fail");
-    let counterexample = Counterexample::new(model, &job.origin(), property, &path, None);
+    let counterexample = job.origin().counterexample(model, property, &path, None);
     let mut explanation = explain_violation(model, &path, &counterexample);
     explanation.statement = property.doc.statement.to_owned();
     Ok(Saved {

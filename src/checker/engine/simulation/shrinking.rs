@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use concord_search::counterexample::explanation::Saved;
 use concord_search::invalid::{catch_mistake, refuse};
-use concord_search::limits::{Clock, Notice, Observer, Stop};
+use concord_search::limits::{Clock, Notice, Observer, Provisional, Stop};
 use concord_search::model::Description;
 use concord_search::readable::visible;
 use concord_search::simulator::run::{Script, System};
@@ -151,7 +151,7 @@ impl Shrinking<'_> {
     }
 
     fn notice(&self, saved: &Saved) -> Notice {
-        let mut provisional = saved.provisional(self.earlier);
+        let mut provisional = Provisional::of(saved, self.earlier);
         if let Some(cause) = saved
             .explanation
             .as_ref()

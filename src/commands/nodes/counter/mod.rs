@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow};
 use clap::{Args as Arguments, Subcommand};
 use concord_cli::Console;
-use concord_cli::internal::parse_size;
+use concord_cli::options::parse_size;
 use serde_json::json;
 
 use super::causal::parse_peer;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::{Args as Arguments, Subcommand};
 use concord_cli::Console;
-use concord_cli::internal::{parse_seconds, parse_size};
+use concord_cli::options::{parse_seconds, parse_size};
 use data_encoding::HEXLOWER;
 use serde_json::json;
 

@@ -13,7 +13,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use concord_cli::internal::{WRITABLE, cores};
+use concord_cli::options::cores;
+use concord_cli::text::WRITABLE;
 use concord_goals as goals;
 use concord_goals::{Bound, Comparison, Goal, Verdict, median};
 use serde::Deserialize;

@@ -11,7 +11,7 @@ use std::sync::{Arc, Once};
 use concord_checker::Check;
 use concord_checker::crdt::extension::ConvergenceExtension as _;
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
-use concord_checker::registry::{Budget, Subject as _, model};
+use concord_checker::registry::{Budget, model};
 use concord_search::invalid::abort_check;
 use concord_search::limits::Limits;
 use concord_search::omission::Omission;

@@ -181,7 +181,10 @@ impl<M: Searchable<Action: Send>> Case<'_, M> {
                 }
                 None => assert_eq!((&*found.property, live), ("live", Verdict::Violated)),
             }
-            assert_eq!(named.rerun(&found).verdict, RerunVerdict::Confirmed);
+            assert_eq!(
+                super::replay(&named, &found).verdict,
+                RerunVerdict::Confirmed
+            );
         }
     }
 }

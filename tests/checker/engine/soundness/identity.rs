@@ -351,8 +351,8 @@ fn logs_and_drawings_distinguish_colliding_states() {
         );
     }
     assert_eq!(specification.covered_by(&[]).unwrap().kinds.missed.len(), 2);
-    let picture =
-        concord_checker::registry::model("door", model).picture(None, Budget::Quick, 9, false);
+    let model = concord_checker::registry::model("door", model).state_space(None, Budget::Quick);
+    let picture = concord_checker::graph::picture(&model.unwrap().guarded(), 9, false);
     assert_says(picture.to_mermaid(), "Close");
 }
 
@@ -384,9 +384,9 @@ fn checkpoints_and_peers_of_another_model_are_refused() {
     ];
     for (difference, build) in models {
         let folder = tempfile::tempdir().unwrap();
-        let disk = Disk::checkpoint(folder.path());
+        let disk = concord_checker::engine::Backend::Disk(Disk::checkpoint(folder.path()));
         let run = |n| {
-            concord_checker::registry::model("one", build(n)).check_on_disk(
+            concord_checker::registry::model("one", build(n)).search(
                 None,
                 Budget::Quick,
                 &Default::default(),

@@ -30,8 +30,9 @@ fn assert_violated(check: &(dyn Fn() -> Check<Plane> + Sync), name: &str, steps:
         assert_eq!(check().rerun(&found).verdict, RerunVerdict::Confirmed);
         if found.steps.pop().is_some() {
             // `rerun` would go on to seek a deadlock by other steps.
-            let replay = concord_checker::registry::model("m", check()).reproduce(&found, None);
-            assert_eq!(replay.verdict(), RerunVerdict::NotReproduced);
+            let replay =
+                crate::engine::replay(&concord_checker::registry::model("m", check()), &found);
+            assert_eq!(replay.verdict, RerunVerdict::NotReproduced);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Tests that replay reports a counterexample as fixed only if the bug is gone.
 
 use concord_checker::registry::Subject as _;
-use concord_search::counterexample::rerun::{Reproduction, RerunVerdict};
+use concord_search::counterexample::rerun::{Rerun, RerunKind, RerunVerdict};
 use concord_search::counterexample::text::{States, tell};
 
 use super::*;
@@ -21,14 +21,14 @@ fn account(version: i64, actions: &'static [(&str, i64)]) -> Check<Plane> {
 
 const TAKE: &str = "take {a, b}";
 
-fn rerun(changed: Check<Plane>) -> (Reproduction, String) {
+fn rerun(changed: Check<Plane>) -> (Rerun, String) {
     let checked = account(0, &[(TAKE, -1)]).run();
     let (found, named) = (
         checked.counterexample("covered").unwrap(),
         concord_checker::registry::model("m", changed),
     );
     let lines = tell(found, named.explain(found).as_ref(), States::None);
-    (named.reproduce(found, None), lines[0].to_string())
+    (crate::engine::replay(&named, found), lines[0].to_string())
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn rerun_confirms_a_violation_after_unrelated_changes() {
         &[("give", 1), ("renamed", -1)],
     ];
     for (version, actions) in [0, 1].into_iter().flat_map(|v| changes.map(|it| (v, it))) {
-        let verdict = rerun(account(version, actions)).0.verdict();
+        let verdict = rerun(account(version, actions)).0.verdict;
         assert_eq!(verdict, RerunVerdict::Confirmed, "{version}: {actions:?}");
     }
 }
@@ -54,19 +54,19 @@ fn rerun_shows_the_action_that_it_executed() {
 fn rerun_confirms_a_violation_before_a_disabled_step() {
     let once = plane(|point| Vec::from_iter((point.0 == 0).then(|| go(0, TAKE, at(-2)))));
     let check = Check::new(once).always("covered", |_, point| point.0 > -2);
-    assert_eq!(rerun(check).0.verdict(), RerunVerdict::Confirmed);
+    assert_eq!(rerun(check).0.verdict, RerunVerdict::Confirmed);
 }
 
 #[test]
 fn rerun_does_not_execute_another_action_at_the_saved_index() {
     let removed = rerun(account(0, &[("rob", -2)])).0;
     assert!(
-        matches!(removed, Reproduction::NotPossible { step: 0, .. }),
+        matches!(
+            (&removed.kind, removed.step),
+            (RerunKind::NotPossible { .. }, Some(0))
+        ),
         "{removed:?}"
     );
     let repaired = rerun(account(1, &[("rob", -2), (TAKE, 0)])).0;
-    assert!(
-        matches!(repaired, Reproduction::NotViolated { .. }),
-        "{repaired:?}"
-    );
+    assert_eq!(repaired.kind, RerunKind::NotViolated, "{repaired:?}");
 }

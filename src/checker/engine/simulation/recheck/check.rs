@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::{Reproduction, Rerun};
+use concord_search::counterexample::rerun::Rerun;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::limits::Limits;
 use concord_search::model::{Description, DynModel, Options, Settings};
 
-use super::{Rechecker, Suspect};
+use super::{Rechecker, recheck};
 use crate::engine::plan::OVERTAKEN;
 use crate::engine::plan::stages::OpenBound;
 use crate::engine::simulation::recording;
@@ -39,26 +40,40 @@ pub(crate) fn rerun(
     }
     // A rejected bound leaves the model as it was.
     let _ = model.configure(&settings);
-    let replay = replay(&model.with(|_| ()), recorded).unwrap_or_else(Reproduction::unusable);
-    Suspect::rerun(recorded, replay, &mut |suspects| {
+    let mut reruns = [replay(&model.with(|_| ()), recorded).unwrap_or_else(Rerun::unusable)];
+    let saved = Saved::from(recorded.clone());
+    let rechecked = recheck(&[&saved], &mut reruns, &mut |cases| {
         // A smaller bound, and not a fix, may have ruled out a step. A simulation applies the saved bounds itself.
-        if !suspects[0].has_replayed && !recorded.is_simulated() {
+        if !cases[0].has_replayed && !recorded.is_simulated() {
             settings.bounds.append(&mut larger);
             let _ = model.configure(&settings);
         }
-        Rechecker::new(limits, 1).run(&model.with(|_| ()), suspects)
-    })
+        Rechecker::new(limits, 1).run(&model.with(|_| ()), cases);
+    });
+    if let Err(error) = rechecked {
+        return Rerun::unusable(error.to_string());
+    }
+    let [rerun] = reruns;
+    let Some(why) = rerun.inconclusive else {
+        return rerun;
+    };
+    // A test that reads only the verdict must not take this for a fix.
+    let mut unusable = Rerun::unusable(format!(
+        "the search for other steps was inconclusive: {why}"
+    ));
+    unusable.inconclusive = Some(why);
+    unusable
 }
 
-fn replay(model: &Description<'_>, recorded: &Counterexample) -> Result<Reproduction, String> {
+fn replay(model: &Description<'_>, recorded: &Counterexample) -> Result<Rerun, String> {
     let model = if recorded.is_simulated() {
         &recording::replayed(model, recorded)?
     } else {
         model
     };
-    let reproduction = crate::engine::reproduce(&model.guarded(), recorded, None);
+    let rerun = crate::engine::replay(&model.guarded(), recorded, None);
     Diagnosis::of([model])
         .audit(&Limits::default())
         .map_err(|error| error.to_string())?;
-    Ok(reproduction)
+    Ok(rerun)
 }

@@ -16,7 +16,7 @@ use concord_search::readable::counted;
 use concord_search::simulator::run::{Run, Script, System, Walker};
 use concord_search::simulator::{EventKind, Log, Simulator};
 
-use super::{ATTEMPTS, Case, MIN_WALKS, Recheck, Rechecker, WALK_FACTOR, with_guesses};
+use super::{ATTEMPTS, Case, MIN_WALKS, Rechecker, WALK_FACTOR, with_guesses};
 use crate::engine::plan::DEFAULT_WALKS;
 use crate::engine::simulation::campaign::{isolated, join, scope, spawn};
 use crate::engine::simulation::recording;
@@ -38,10 +38,9 @@ pub(super) fn recheck(
     cases: &mut [Case<'_>],
 ) {
     let read = |case: &Case<'_>| {
-        recording::read(scope(model, simulator), case.suspect.recorded)
-            .unwrap_or_else(|why| refuse(why))
+        recording::read(scope(model, simulator), case.recorded).unwrap_or_else(|why| refuse(why))
     };
-    let discovery = |case: &Case<'_>| Discovery::of(case.suspect.recorded).unwrap_or(UNKNOWN_WALKS);
+    let discovery = |case: &Case<'_>| Discovery::of(case.recorded).unwrap_or(UNKNOWN_WALKS);
     let system = &System::new(simulator, read(&cases[0]).0);
     let mut saved = discovery(&cases[0]);
     let mut required = Vec::new();
@@ -64,14 +63,14 @@ pub(super) fn recheck(
         saved.count = saved.count.max(count);
         // An execution with all saved inputs stands for the walks that were needed to find them. A quick test need not
         // repeat those of a whole night, but a timeout that leaves no time for one new walk confirms nothing.
-        let mut walks =
-            if case.suspect.has_replayed || has_all_inputs && rechecker.limits.timeout.is_some() {
-                1
-            } else if has_all_inputs {
-                count.min(DEFAULT_WALKS)
-            } else {
-                count
-            };
+        let mut walks = if case.has_replayed || has_all_inputs && rechecker.limits.timeout.is_some()
+        {
+            1
+        } else if has_all_inputs {
+            count.min(DEFAULT_WALKS)
+        } else {
+            count
+        };
         // Almost any edit shifts a machine's timers and crash points, so that the saved steps miss a bug that is still
         // there. Its walks are also too slow for the spare time.
         if system.profile.has_crash_points {
@@ -87,18 +86,20 @@ pub(super) fn recheck(
     let mut walks = walk(system, saved, cases, 0..first, &rechecker.required());
     walks += walk(system, saved, cases, first..end, &rechecker.optional(1));
     for (case, (required, has_sweeps)) in cases.iter_mut().zip(required) {
-        let property = &case.suspect.recorded.property;
+        let property = &case.recorded.property;
         let unhandled = case.activity.unhandled().find(|(name, _)| name == property);
-        case.update(if let Some((_, origin)) = unhandled {
-            Recheck::never_handled(origin)
+        let why =
+            unhandled.map(|(_, origin)| format!("no execution has handled the exception {origin}"));
+        if let Some(why) = why {
+            case.doubt(why);
         } else if walks < required {
-            Recheck::too_few_walks(walks, required)
+            case.too_few_walks(walks, required);
         } else if has_sweeps {
             let walks = counted(walks as usize, "new walk");
-            Recheck::NotFound(format!("{} and {walks}", Sweep::extent()))
+            case.not_found_in(format!("{} and {walks}", Sweep::extent()));
         } else {
-            Recheck::after_walks(walks)
-        });
+            case.not_found_in_walks(walks);
+        }
     }
 }
 
@@ -112,7 +113,7 @@ fn follow(
     limits: &Limits,
 ) -> bool {
     let clock = &Clock::start(limits);
-    let recorded = case.suspect.recorded;
+    let recorded = case.recorded;
     let mut has_all_inputs = false;
     for attempt in attempts {
         if !case.is_open() {
@@ -125,13 +126,11 @@ fn follow(
         let is_stopped = clock.stop().is_some();
         if attempt == 0 && !log.has_ended {
             if let Some(time) = followed.missed_time.map(Duration::from_nanos) {
-                case.update(Recheck::Inconclusive(format!(
+                case.doubt(format!(
                     "it has not reached the saved virtual time of {time:.1?}"
-                )));
-            } else if is_stopped {
-                case.update(Recheck::Inconclusive(
-                    "a limit has ended it within the saved steps".to_owned(),
                 ));
+            } else if is_stopped {
+                case.doubt("a limit has ended it within the saved steps");
             }
         }
         if is_stopped {
@@ -145,7 +144,7 @@ fn follow(
 /// Tries each saved crash inside a write with all its other cuts. A reader may have become safe for only some prefixes.
 fn sweep_cuts(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limits: &Limits) {
     let clock = &Clock::start(limits);
-    let recorded = case.suspect.recorded;
+    let recorded = case.recorded;
     for (index, (event, step)) in saved.events.iter().zip(&recorded.steps).enumerate() {
         let Some(count) = cut_count(&step.text).filter(|_| event.crash_point > 0) else {
             continue;
@@ -174,7 +173,7 @@ fn sweep_crashes(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limit
                 sweep = try_crash(system, &script, case, sweep, clock);
                 if clock.stop().is_some() {
                     let why = "a limit has ended it before it has tried every crash point";
-                    return case.update(Recheck::Inconclusive(why.to_owned()));
+                    return case.doubt(why);
                 }
             }
         }
@@ -195,7 +194,7 @@ fn try_crash<'a>(
     sweep: Option<Sweep<'a>>,
     clock: &Clock<'_>,
 ) -> Option<Sweep<'a>> {
-    let recorded = case.suspect.recorded;
+    let recorded = case.recorded;
     let followed = with_guesses(0, |guesses| {
         events::follow(system, script, recorded, sweep, guesses, clock)
     });
@@ -266,14 +265,14 @@ fn walk(
 /// Records the failures of an execution.
 fn observe(system: &System<'_>, case: &mut Case<'_>, script: &Script, log: &Log) {
     case.activity.merge(&log.activity);
-    if log.violates(&case.suspect.recorded.property) {
+    if log.violates(&case.recorded.property) {
         system.confirm(script);
-        case.update(Recheck::Violated);
+        case.violated();
     } else if let Some(failure) = log
         .failures
         .last()
-        .filter(|_| log.has_ended && !case.suspect.has_replayed)
+        .filter(|_| log.has_ended && !case.has_replayed)
     {
-        case.update(Recheck::hidden_by(failure.cause.property));
+        case.hidden_by(failure.cause.property);
     }
 }

@@ -11,13 +11,14 @@ mod states;
 
 use std::time::Duration;
 
-use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::follow::Guesses;
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::{Reproduction, Rerun, RerunVerdict};
+use concord_search::counterexample::rerun::{Rerun, RerunKind, RerunVerdict};
+use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Clock, Limits};
-use concord_search::model::{Description, Verdict};
+use concord_search::model::Description;
 use concord_search::readable::counted;
 use concord_search::simulator::{Activity, Random};
 use rand::{RngExt as _, SeedableRng as _};
@@ -33,92 +34,110 @@ const MIN_WALKS: u64 = 200;
 /// The factor by which the optional walks exceed the saved ones, because the saved run may have been lucky.
 const WALK_FACTOR: u64 = 4;
 
-/// The result of seeking a saved bug again.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Recheck {
-    /// The replay, a complete search or a proof shows that the bug is gone.
-    Fixed,
-    /// This part of the executions, which covers the saved run, does not violate the property.
-    NotFound(String),
-    /// Other steps violate the property.
-    Violated,
-    /// The bug may still be there, for this reason.
-    Inconclusive(String),
-}
-
-impl Recheck {
-    /// Returns the verdict on the property.
-    #[must_use]
-    pub fn verdict(&self) -> Verdict {
-        match self {
-            Recheck::Fixed | Recheck::NotFound(_) => Verdict::Holds,
-            Recheck::Violated => Verdict::Violated,
-            Recheck::Inconclusive(_) => Verdict::Unknown,
+/// Seeks the bug of each file whose replay has found no violation, and amends the results of the replays. `seek` may
+/// reorder its cases.
+///
+/// # Errors
+///
+/// If the model cannot be checked.
+pub fn recheck(
+    files: &[&Saved],
+    reruns: &mut [Rerun],
+    seek: &mut dyn FnMut(&mut [Case<'_>]),
+) -> Result<(), SearchError> {
+    let mut cases = Vec::new();
+    for (index, (saved, rerun)) in files.iter().zip(&*reruns).enumerate() {
+        if rerun.verdict == RerunVerdict::NotReproduced {
+            cases.push(Case::new(index, saved, rerun.clone()));
         }
     }
-
-    fn after_walks(walks: u64) -> Self {
-        Recheck::NotFound(counted(walks as usize, "new walk"))
+    if !cases.is_empty() {
+        catch_mistake(|| seek(&mut cases))?;
     }
-
-    fn too_few_walks(walks: u64, required: u64) -> Self {
-        Recheck::Inconclusive(format!(
-            "a limit has ended it after {walks} of {required} walks"
-        ))
+    for case in cases {
+        reruns[case.index] = case.rerun;
     }
-
-    fn never_handled(origin: &str) -> Self {
-        Recheck::Inconclusive(format!("no execution has handled the exception {origin}"))
-    }
-
-    fn hidden_by(property: &str) -> Self {
-        Recheck::Inconclusive(format!("a violation of `{property}` may hide the bug"))
-    }
+    Ok(())
 }
 
-/// A counterexample whose steps no longer violate its property.
-#[derive(Clone, Copy)]
-pub struct Suspect<'a> {
+/// A counterexample whose steps no longer violate its property, with its result so far.
+///
+/// A violation is final, and only a violation ends a doubt.
+#[derive(Clone)]
+pub struct Case<'a> {
     pub recorded: &'a Counterexample,
     /// Whether all saved steps could be taken.
     pub has_replayed: bool,
+    /// The position of its file among all files.
+    index: usize,
     /// The time of the last step of a search's path, if the file has it.
     time: Option<Duration>,
+    rerun: Rerun,
+    /// The facts of all live executions so far.
+    activity: Activity,
 }
 
-impl<'a> Suspect<'a> {
-    /// Returns `None` if the replay has failed, or has found a violation.
-    #[must_use]
-    pub fn of(
-        recorded: &'a Counterexample,
-        explanation: Option<&Explanation>,
-        replay: &Reproduction,
-    ) -> Option<Self> {
-        let time = explanation.and_then(|it| it.steps.iter().filter_map(|step| step.time).max());
-        (replay.verdict() == RerunVerdict::NotReproduced).then_some(Suspect {
-            recorded,
-            has_replayed: matches!(replay, Reproduction::NotViolated { .. }),
+impl<'a> Case<'a> {
+    fn new(index: usize, saved: &'a Saved, rerun: Rerun) -> Self {
+        let steps = saved.explanation.iter().flat_map(|it| &it.steps);
+        let time = steps.filter_map(|step| step.time).max();
+        Case {
+            recorded: &saved.counterexample,
+            has_replayed: rerun.kind == RerunKind::NotViolated,
+            index,
             time: time.map(Duration::from_nanos),
-        })
+            rerun,
+            activity: Activity::default(),
+        }
     }
 
-    /// Returns the result of a replay, which counts as not reproduced only if `recheck` agrees.
-    pub fn rerun(
-        recorded: &'a Counterexample,
-        replay: Reproduction,
-        recheck: &mut dyn FnMut(&[Suspect<'_>]) -> Vec<Recheck>,
-    ) -> Rerun {
-        let Some(suspect) = Suspect::of(recorded, None, &replay) else {
-            return replay.into();
-        };
-        match catch_mistake(|| recheck(&[suspect]).remove(0)) {
-            Ok(Recheck::Fixed | Recheck::NotFound(_)) => replay.into(),
-            Ok(Recheck::Violated) => Reproduction::OtherPath.into(),
-            Ok(Recheck::Inconclusive(why)) => Rerun::unusable(format!(
-                "the search for other steps was inconclusive: {why}"
-            )),
-            Err(error) => Rerun::unusable(error.to_string()),
+    /// Returns whether no violation has been found yet.
+    pub(crate) fn is_open(&self) -> bool {
+        self.rerun.verdict == RerunVerdict::NotReproduced
+    }
+
+    fn seems_fixed(&self) -> bool {
+        self.is_open() && self.rerun.inconclusive.is_none()
+    }
+
+    /// Records that other steps violate the property.
+    pub fn violated(&mut self) {
+        self.rerun = Rerun::other_path();
+    }
+
+    /// Records why the bug may still be there.
+    pub fn doubt(&mut self, why: impl Into<String>) {
+        if self.seems_fixed() {
+            self.rerun.inconclusive = Some(why.into());
+            self.rerun.extent = None;
         }
+    }
+
+    /// Records that the violation of another property leaves this one undecided.
+    pub fn hidden_by(&mut self, property: &str) {
+        self.doubt(format!("a violation of `{property}` may hide the bug"));
+    }
+
+    /// Records that these executions, which cover the saved run, do not violate the property.
+    pub fn not_found_in(&mut self, extent: impl Into<String>) {
+        if self.seems_fixed() {
+            self.rerun.extent = Some(extent.into());
+        }
+    }
+
+    /// Records that a complete search has found no violation.
+    fn fixed(&mut self) {
+        self.rerun.extent = None;
+    }
+
+    fn not_found_in_walks(&mut self, walks: u64) {
+        self.not_found_in(counted(walks as usize, "new walk"));
+    }
+
+    fn too_few_walks(&mut self, walks: u64, required: u64) {
+        self.doubt(format!(
+            "a limit has ended it after {walks} of {required} walks"
+        ));
     }
 }
 
@@ -142,21 +161,14 @@ impl<'a> Rechecker<'a> {
         }
     }
 
-    /// Returns the result for each counterexample of one saved run. Unwinds if the model cannot be checked.
-    pub(crate) fn run(&self, model: &Description<'_>, suspects: &[Suspect<'_>]) -> Vec<Recheck> {
-        let cases = suspects.iter().map(|suspect| Case {
-            suspect: *suspect,
-            result: Recheck::Fixed,
-            activity: Activity::default(),
-        });
-        let mut cases = Vec::from_iter(cases);
+    /// Seeks the bugs of one saved run. Unwinds if the model cannot be checked.
+    pub(crate) fn run(&self, model: &Description<'_>, cases: &mut [Case<'_>]) {
         match model.schema().simulator.as_deref() {
-            Some(simulator) if suspects[0].recorded.is_simulated() => {
-                live::recheck(self, model, simulator, &mut cases)
+            Some(simulator) if cases[0].recorded.is_simulated() => {
+                live::recheck(self, model, simulator, cases);
             }
-            _ => states::recheck(self, model, &mut cases),
+            _ => states::recheck(self, model, cases),
         }
-        cases.into_iter().map(|case| case.result).collect()
     }
 
     /// Returns the limits of required work.
@@ -179,27 +191,6 @@ impl<'a> Rechecker<'a> {
             .map_or(SPARE_TIME, |left| SPARE_TIME.min(left / 6));
         limits.timeout = Some(spare / self.runs / parts as u32);
         limits
-    }
-}
-
-/// A counterexample with its result so far.
-struct Case<'a> {
-    suspect: Suspect<'a>,
-    result: Recheck,
-    /// The facts of all live executions so far.
-    activity: Activity,
-}
-
-impl Case<'_> {
-    fn is_open(&self) -> bool {
-        self.result != Recheck::Violated
-    }
-
-    /// Records a result. A violation is final, and only a violation ends a doubt.
-    fn update(&mut self, result: Recheck) {
-        if self.result.verdict() == Verdict::Holds || result == Recheck::Violated {
-            self.result = result;
-        }
     }
 }
 

@@ -12,7 +12,7 @@ use concord_search::limits::{Clock, Limits};
 use concord_search::model::{COMPUTABLE, Description, NO_DEADLOCK, Verdict};
 use concord_search::readable::counted;
 
-use super::{ATTEMPTS, Case, MIN_WALKS, Recheck, Rechecker, WALK_FACTOR, with_guesses};
+use super::{ATTEMPTS, Case, MIN_WALKS, Rechecker, WALK_FACTOR, with_guesses};
 use crate::engine::findings::{Findings, Job};
 use crate::engine::plan::{DEFAULT_MEMORY, Plan, stages};
 use crate::engine::run::Search;
@@ -47,7 +47,7 @@ pub(super) fn recheck(rechecker: &Rechecker<'_>, model: &Description<'_>, cases:
     let mut open = Vec::new();
     let parts = cases.len();
     for case in cases {
-        let recorded = case.suspect.recorded;
+        let recorded = case.recorded;
         // The saved steps show whether the saved run has allowed stuttering.
         if let Ok((decoded, _)) = decode(&model, &recorded.actions(), recorded.is_failure()) {
             model = decoded;
@@ -77,19 +77,17 @@ fn follow<'a, 's>(
     case: &'a mut Case<'s>,
     limits: &Limits,
 ) -> Option<Open<'a, 's>> {
-    let suspect = case.suspect;
-    let recorded = suspect.recorded;
-    let Some(property) = recorded.property_in(model) else {
-        if !suspect.has_replayed {
-            case.update(Recheck::Inconclusive(
-                "its steps come from a log, which must be validated again".to_owned(),
-            ));
+    let recorded = case.recorded;
+    let mut properties = model.properties.iter();
+    let Some(property) = properties.position(|it| it.doc.name == recorded.property) else {
+        if !case.has_replayed {
+            case.doubt("its steps come from a log, which must be validated again");
         }
         return None;
     };
     // Any new action, however unrelated, leads out of a saved cycle or terminal state.
     let is_invariant = !recorded.kind.is_liveness() && recorded.property != NO_DEADLOCK;
-    let is_refuted = is_invariant && suspect.has_replayed;
+    let is_refuted = is_invariant && case.has_replayed;
     // Under another text, a saved position may now be that of another action.
     if is_refuted && has_saved_texts(model, recorded) {
         return None;
@@ -101,13 +99,13 @@ fn follow<'a, 's>(
         let mut path = with_guesses(attempt, |guesses| {
             actions::follow(model, recorded, guesses, clock)
         })?;
-        if suspect.time.is_some() && !has_reached_time {
+        if case.time.is_some() && !has_reached_time {
             let time = model.times(&path.states, &path.actions).pop();
-            has_reached_time = time.is_none() || time >= suspect.time;
+            has_reached_time = time.is_none() || time >= case.time;
             is_time_running |= model.enabled(path.last()).next().is_some();
         }
         if violates(model, &mut path, property, clock) {
-            case.update(Recheck::Violated);
+            case.violated();
             break;
         }
     }
@@ -145,9 +143,7 @@ fn violates(model: &Description<'_>, path: &mut Path, index: usize, clock: &Cloc
 
 /// Repeats the saved walks, if there are any, and then takes optional ones.
 fn walk(rechecker: &Rechecker<'_>, model: &Description<'_>, open: &mut [Open<'_, '_>]) {
-    let discoveries = open
-        .iter()
-        .filter_map(|it| Discovery::of(it.case.suspect.recorded));
+    let discoveries = open.iter().filter_map(|it| Discovery::of(it.case.recorded));
     let Some(saved) = discoveries.max_by_key(|it| it.count) else {
         return;
     };
@@ -162,7 +158,7 @@ fn walk(rechecker: &Rechecker<'_>, model: &Description<'_>, open: &mut [Open<'_,
             && sought
                 .clone()
                 .any(|it| it.requirement != Requirement::Nothing);
-        let sought = Vec::from_iter(sought.map(|it| &*it.case.suspect.recorded.property));
+        let sought = Vec::from_iter(sought.map(|it| &*it.case.recorded.property));
         if sought.is_empty() {
             return;
         }
@@ -184,15 +180,15 @@ fn walk(rechecker: &Rechecker<'_>, model: &Description<'_>, open: &mut [Open<'_,
         total += findings.walks();
         for it in open.iter_mut() {
             it.observe(&findings);
-            it.case.update(match it.requirement {
+            match it.requirement {
                 Requirement::Walks(required) if total < required => {
-                    Recheck::too_few_walks(total, required)
+                    it.case.too_few_walks(total, required)
                 }
                 _ if total == 0 && !is_first && rechecker.limits.timeout.is_some() => {
-                    Recheck::too_few_walks(0, 1)
+                    it.case.too_few_walks(0, 1)
                 }
-                _ => Recheck::after_walks(total),
-            });
+                _ => it.case.not_found_in_walks(total),
+            }
         }
         walks.seed = saved.seed.wrapping_add(1);
         walks.count = saved.count.saturating_mul(WALK_FACTOR).max(MIN_WALKS);
@@ -258,40 +254,42 @@ impl Open<'_, '_> {
             let name = finding.property.doc.name;
             // The other properties hold only on the condition of these.
             let is_fatal = finding.property.is_required || name == COMPUTABLE;
-            if name == self.case.suspect.recorded.property {
-                self.case.update(Recheck::Violated);
+            if name == self.case.recorded.property {
+                self.case.violated();
             } else if is_fatal && self.requirement != Requirement::Nothing {
-                self.case.update(Recheck::hidden_by(name));
+                self.case.hidden_by(name);
             }
         }
     }
 
     /// Records whether a search has met the requirement.
     fn conclude(&mut self, findings: &Findings, max_depth: Option<usize>) {
-        let suspect = self.case.suspect;
+        let case = &mut *self.case;
         let mut properties = findings.properties.iter();
-        let finding = properties.find(|it| it.property.doc.name == suspect.recorded.property);
+        let finding = properties.find(|it| it.property.doc.name == case.recorded.property);
         let holds = finding.map_or(findings.run.complete, |it| it.verdict == Verdict::Holds);
         let mut messages = findings.run.omissions.iter().map(|it| &it.message);
         if let Some(message) = messages.find(|it| it.contains(STOPS_TIME))
-            && !suspect.has_replayed
+            && !case.has_replayed
             && !self.has_reached_time
         {
-            self.case.update(Recheck::Inconclusive(message.clone()));
+            case.doubt(message);
         }
-        self.case.update(match (self.requirement, max_depth) {
-            _ if holds => Recheck::Fixed,
+        match (self.requirement, max_depth) {
+            _ if holds => case.fixed(),
             (Requirement::Depth(_), Some(depth)) if findings.stop.is_none() => {
-                Recheck::NotFound(format!("the paths of up to {}", counted(depth, "step")))
+                case.not_found_in(format!("the paths of up to {}", counted(depth, "step")));
             }
-            (Requirement::Depth(depth), Some(_)) => Recheck::Inconclusive(format!(
-                "a limit has ended it before the saved depth of {depth}"
-            )),
+            (Requirement::Depth(depth), Some(_)) => {
+                case.doubt(format!(
+                    "a limit has ended it before the saved depth of {depth}"
+                ));
+            }
             (Requirement::WholeSearch, None) => {
-                let why = finding.and_then(|it| it.why.clone());
-                Recheck::Inconclusive(why.unwrap_or_else(|| "a limit has ended it".to_owned()))
+                let why = finding.and_then(|it| it.why.as_deref());
+                case.doubt(why.unwrap_or("a limit has ended it"));
             }
-            _ => return,
-        });
+            _ => {}
+        }
     }
 }
