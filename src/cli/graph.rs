@@ -138,8 +138,8 @@ impl Graph {
     /// Renders a saved counterexample as a sequence diagram or an ITF trace.
     fn sequence(&self, registry: &Registry, console: &mut Console<'_>) -> Result<String> {
         let context = || format!("cannot draw {}", self.name);
-        let bytes = read_document(self.name.as_ref()).with_context(context)?;
-        let saved = Saved::read(&bytes)
+        let text = read_document(self.name.as_ref()).with_context(context)?;
+        let saved = Saved::read(text.as_bytes())
             .map_err(|why| anyhow!(why))
             .with_context(context)?;
         let found = &saved.counterexample;

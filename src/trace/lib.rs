@@ -5,7 +5,7 @@
 //! Memory use is independent of the file's length, except for the system's own state and the names that the vocabulary
 //! stores.
 //!
-//! Input may be UTF-16 or gzip, have any line endings and blank lines, and be truncated by a killed writer.
+//! Input may be gzip or have a byte-order mark, have any line endings and blank lines, and be truncated by a killed writer.
 
 mod args;
 mod defects;
@@ -38,7 +38,7 @@ pub use defects::{Defect, Injection, Reference, References};
 pub use line::JsonLines;
 pub use lines::LONGEST_LINE;
 pub use live::Live;
-pub use text::{read_text, read_torn_text};
+pub use text::read_text;
 
 /// A parser for one system's traces. It validates the configuration and the steps, and converts them to typed values.
 pub trait Vocabulary: Sized {

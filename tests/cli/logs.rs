@@ -85,11 +85,6 @@ fn samples_are_read_in_any_encoding_or_compression() {
             ),
             ("UTF-16, little end first", utf16(&marked, u16::to_le_bytes)),
             ("UTF-16, big end first", utf16(&marked, u16::to_be_bytes)),
-            ("UTF-16 without a mark", utf16(&windows, u16::to_le_bytes)),
-            (
-                "UTF-16 without a mark, big",
-                utf16(&sample, u16::to_be_bytes),
-            ),
             ("gzip", gzip(sample.as_bytes())),
             (
                 "gzip in two parts",
@@ -136,6 +131,16 @@ fn unreadable_log_is_rejected_with_the_cause() {
             ("CSV", "op;args;returns\r\nread;;1\r\n".into(), 1),
             ("begins with \"```json\"", fenced.into(), 1),
             ("not UTF-8 at column 29", umlaut.to_vec(), 1),
+            (
+                "without a byte-order mark",
+                utf16(&sample, u16::to_le_bytes),
+                1,
+            ),
+            (
+                "without a byte-order mark",
+                utf16(&sample, u16::to_be_bytes),
+                1,
+            ),
             ("UTF-32", b"\xff\xfe\0\0{\0\0\0".to_vec(), 1),
             ("(.xlsx)", b"PK\x03\x04\x14\0\x06\0".to_vec(), 1),
             ("Zstandard", b"\x28\xb5\x2f\xfd\x04\x58".to_vec(), 1),
@@ -205,7 +210,7 @@ fn truncated_gzip_and_utf16_logs_are_incomplete() {
             most = most.max(replayed.steps);
         }
         assert!(most > 0 && most <= all, "{most} of {all} steps");
-        let wide = utf16(&sample, u16::to_le_bytes);
+        let wide = utf16(&format!("\u{feff}{sample}"), u16::to_le_bytes);
         let replayed = replay(system, &wide[..wide.len() - 9]);
         assert_eq!(
             told(&replayed),

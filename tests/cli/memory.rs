@@ -51,7 +51,8 @@ fn write_of(value: &str) -> String {
 #[test]
 fn record_beyond_the_address_space_is_refused() {
     let line = write_of(&small_maps());
-    let utf16: Vec<u8> = line.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let marked = format!("\u{feff}{line}");
+    let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let edn = format!("{{:value [{}]}}\n", "{:a 0} ".repeat(1 << 20));
     for input in [
         line.as_bytes(),

@@ -310,7 +310,7 @@ fn counterexample_with_crlf_or_utf16_is_accepted() {
     fs::write(&file, [0xff, 0xfe, 0x7b]).unwrap();
     let ran = toys(&format!("rerun {}", file.display()));
     assert!(
-        ran.code == 2 && ran.output.contains("is not valid UTF-16"),
+        ran.code == 2 && ran.output.contains("it is cut short"),
         "{ran:?}"
     );
 }

@@ -24,9 +24,9 @@ pub(super) struct Loaded {
 
 impl Loaded {
     pub(super) fn read(registry: &Registry, file: &Path) -> Result<Self, String> {
-        let bytes =
+        let text =
             read_document(file).map_err(|error| format!("the file cannot be read: {error}"))?;
-        let saved = Saved::read(&bytes)?;
+        let saved = Saved::read(text.as_bytes())?;
         let subject = registry.find(&saved.counterexample.model);
         Ok(Loaded { saved, subject })
     }

@@ -205,13 +205,12 @@ fn with_bug(counter: &str) -> Option<String> {
     ))
 }
 
-/// Reads the nearest file of this name in a folder or its ancestors.
+/// Reads the nearest file of this name in a folder or its ancestors. A file that is not text counts as empty.
 fn read_nearest(folder: &Path, name: &str) -> String {
     let bytes = folder
         .ancestors()
         .find_map(|it| fs::read(it.join(name)).ok());
-    let text = String::from_utf8_lossy(bytes.as_deref().unwrap_or_default());
-    text.trim_start_matches('\u{feff}').to_owned()
+    concord_trace::read_text(bytes.as_deref().unwrap_or_default()).unwrap_or_default()
 }
 
 /// Returns whether Node.js reads the `.js` files of a folder as ES modules.

@@ -38,7 +38,7 @@ Examples:
   concord replay counter --follow trace.jsonl
   concord replay causal --together a.jsonl b.jsonl
 
-Traces may be in UTF-8 or UTF-16, with any line ends, and compressed with gzip.
+Traces may be in UTF-8, or in UTF-16 with a byte-order mark, have any line ends, and be compressed with gzip.
 
 Exit codes (the first that applies):
   2  a trace is unusable

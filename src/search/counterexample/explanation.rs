@@ -164,10 +164,10 @@ pub struct Saved {
 }
 
 impl Saved {
-    /// Reads a file that `concord check --out` wrote in any release.
+    /// Reads a file that `concord check --out` wrote in any release. It must be plain UTF-8, as it was written.
     pub fn read(bytes: &[u8]) -> Result<Self, String> {
-        let text = decoded(bytes)?;
-        serde_json::from_str(&text).map_err(|error| {
+        let text = str::from_utf8(bytes).map_err(|_| "the file is not UTF-8 text")?;
+        serde_json::from_str(text).map_err(|error| {
             // The parser's error helps only if the file was meant to be a counterexample.
             if text.contains(SCHEMA) {
                 format!("not a counterexample `{SCHEMA}`: {error}")
@@ -199,25 +199,5 @@ impl Provisional {
             earlier,
             saved: serde_json::to_value(saved).expect("a counterexample has a JSON form"),
         }
-    }
-}
-
-/// Decodes a file as UTF-8, or as UTF-16 if an editor has saved it that way.
-fn decoded(bytes: &[u8]) -> Result<String, String> {
-    let units = |read: fn([u8; 2]) -> u16, bytes: &[u8]| {
-        let units = bytes.chunks(2).map(|pair| match pair {
-            [one, other] => read([*one, *other]),
-            // A trailing byte becomes a lone surrogate, which is rejected.
-            _ => 0xd800,
-        });
-        String::from_utf16(&units.collect::<Vec<_>>()).map_err(|_| {
-            "the file has a UTF-16 byte order mark, but is not valid UTF-16".to_owned()
-        })
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => units(u16::from_le_bytes, rest),
-        [0xfe, 0xff, rest @ ..] => units(u16::from_be_bytes, rest),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec())
-            .map_err(|_| "the file is not UTF-8 or UTF-16 text".to_owned()),
     }
 }

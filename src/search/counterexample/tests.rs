@@ -68,10 +68,7 @@ fn long_labels_and_idle_participants_do_not_displace_steps() {
 
 #[test]
 fn fuzz_saved_counterexamples() {
-    let utf8 = file(2, 2, "send é", Some(1));
-    let units = str::from_utf8(&utf8).unwrap().encode_utf16();
-    let utf16 = [0xfeff].into_iter().chain(units).flat_map(u16::to_le_bytes);
-    fuzzer::Fuzzer::new([&utf8, &utf16.collect()]).run(|bytes| {
+    fuzzer::Fuzzer::new([file(2, 2, "send é", Some(1))]).run(|bytes| {
         let Ok(saved) = Saved::read(bytes) else {
             return false;
         };

@@ -67,32 +67,27 @@ impl<R: Read> Read for Meter<R> {
     }
 }
 
-/// Reads the bytes of a file that is parsed as a whole.
+/// Reads a JSON file that is parsed as a whole. Decodes it as [`read_text`] does.
 ///
 /// # Errors
 ///
-/// If reading fails, or the process has no room for the parsed file.
-pub fn read_document(file: &Path) -> io::Result<Vec<u8>> {
+/// If reading fails, the file is not text, or the process has no room for the parsed file.
+pub fn read_document(file: &Path) -> io::Result<String> {
     read_all(&mut File::open(file)?, COPIES)
 }
 
-/// As [`read_document`], but for a file that may be TOML. Decodes it as [`read_text`] does.
+/// As [`read_document`], but for a file that may be TOML.
 ///
 /// # Errors
 ///
-/// As [`read_document`], or if the file is not text.
+/// As [`read_document`].
 pub fn read_text_document(source: &mut dyn Read) -> io::Result<String> {
-    // A compressed file says nothing about the size of its text, so the meter follows the decoder.
-    read_text(&*read_all(
-        &mut decode(BufReader::new(source))?,
-        TOML_COPIES,
-    )?)
+    read_all(source, TOML_COPIES)
 }
 
-fn read_all(source: &mut dyn Read, copies: usize) -> io::Result<Vec<u8>> {
-    let mut meter = Meter::new(&[], source, None);
+fn read_all(source: &mut dyn Read, copies: usize) -> io::Result<String> {
+    // A compressed file says nothing about the size of its text, so the meter follows the decoder.
+    let mut meter = Meter::new(&[], decode(BufReader::new(source))?, None);
     meter.copies = copies;
-    let mut bytes = Vec::new();
-    meter.read_to_end(&mut bytes)?;
-    Ok(bytes)
+    read_text(BufReader::new(meter))
 }

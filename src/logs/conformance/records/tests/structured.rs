@@ -65,7 +65,8 @@ fn sequences_are_numbered_by_line_unless_records_share_one() {
         let read = outcome("auto", log);
         assert_eq!(read.fields(), json!([{ "a": 1 }, { "a": 2 }]), "{log}");
         assert_eq!(read.places(), places, "{log}");
-        let utf16: Vec<_> = log.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let marked = format!("\u{feff}{log}");
+        let utf16: Vec<_> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(outcome("auto", utf16), read, "{log}");
     }
 }
