@@ -100,6 +100,11 @@ fn explorer_is_served_at_the_printed_address() {
     }
     assert!(ask(address, "GET /.states/ HTTP/1.0\r\n\r\n").starts_with("HTTP/1.0 410"));
     assert!(ask(address, "GET /nowhere HTTP/1.0\r\n\r\n").starts_with("HTTP/1.0 404"));
+    let rebound = ask(
+        address,
+        "GET /report HTTP/1.1\r\nHost: site.example\r\n\r\n",
+    );
+    assert!(rebound.starts_with("HTTP/1.1 403"), "{rebound}");
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 mod saved;
 
-use std::io::Read;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
@@ -20,7 +19,7 @@ use concord_search::model::{Kind, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::http::{Reply, Server};
+use crate::http::{Hosts, Reply, Server};
 use crate::options::{BudgetName, cores, parse_seconds};
 use crate::page::{self, Mode, ModelView};
 use crate::registry::{Registry, Selected, open};
@@ -49,7 +48,7 @@ pub(crate) struct Explore {
     #[arg(value_name = "NAME")]
     name: String,
 
-    /// Address to listen on. Port 0 selects a free port.
+    /// Address to listen on. Port 0 selects a free port. A browser must name an IP address, `localhost` or this host.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:3000")]
     addr: String,
 
@@ -70,9 +69,6 @@ pub(crate) struct Explore {
     #[arg(long, value_name = "S", default_value_t)]
     seed: u64,
 }
-
-/// The maximum size of a request body. A long walk takes a few kilobytes.
-const MAX_REQUEST_BYTES: u64 = 4 << 20;
 
 /// The maximum number of open connections. A browser opens about six.
 const MAX_CONNECTIONS: usize = 128;
@@ -144,7 +140,7 @@ impl Explore {
         };
         open(&mut models, settings);
         let context = || format!("cannot listen at {}", self.addr);
-        let server = Server::bind(&self.addr, MAX_CONNECTIONS).with_context(context)?;
+        let server = Server::bind(&self.addr, MAX_CONNECTIONS, Hosts::Own).with_context(context)?;
         let address = server.address();
         console.print(format_args!("{BOLD}http://{address}/{BOLD:#}\n"))?;
         let explorer = Explorer {
@@ -156,12 +152,13 @@ impl Explore {
             partial: Mutex::default(),
             checked: OnceLock::new(),
         };
+        let stop = server.stopper();
         thread::scope(|scope| {
             scope.spawn(|| server.serve(&|method, path, body| explorer.route(method, path, body)));
             let (checked, result) = match self.check(&explorer) {
                 Ok(checked) => (checked, Ok(())),
                 Err(error) => {
-                    server.stop();
+                    stop();
                     let page = "No verdict: see the terminal.".into();
                     (
                         Checked {
@@ -258,7 +255,7 @@ const HTML: &str = "text/html; charset=utf-8";
 const JSON: &str = "application/json";
 
 impl Explorer<'_> {
-    fn route(&self, method: &str, path: &str, body: &mut dyn Read) -> Reply {
+    fn route(&self, method: &str, path: &str, body: &[u8]) -> Reply {
         match (method, path) {
             ("GET", "/") => match self.walk(&WalkRequest::empty(self.variant)) {
                 Ok(walk) => Reply::ok(HTML, page::explorer(self.program, self.models, &walk)),
@@ -300,12 +297,8 @@ impl Explorer<'_> {
         json!({"done": is_done, "finished": partial.finished, "text": text}).to_string()
     }
 
-    fn take(&self, request: &mut dyn Read) -> Result<maud::Markup, String> {
-        let mut body = String::new();
-        let mut reader = request.take(MAX_REQUEST_BYTES);
-        let read = reader.read_to_string(&mut body);
-        read.map_err(|error| format!("cannot read the request: {error}"))?;
-        let taken: WalkRequest = serde_json::from_str(&body).map_err(|error| error.to_string())?;
+    fn take(&self, body: &[u8]) -> Result<maud::Markup, String> {
+        let taken: WalkRequest = serde_json::from_slice(body).map_err(|error| error.to_string())?;
         self.walk(&taken)
     }
 

@@ -1,9 +1,9 @@
 //! Limits the open connections of a server, so that idle clients neither use up descriptors nor lock out others.
 
-use std::net::{Shutdown, TcpStream};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::thread;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use tokio::task::JoinHandle;
 
 /// The average interval at which a full server closes idle connections. It empties a backlog of 128 within a second.
 const EVICTION_INTERVAL: Duration = Duration::from_millis(4);
@@ -11,24 +11,27 @@ const EVICTION_INTERVAL: Duration = Duration::from_millis(4);
 /// The time that a full server waits for an idle connection, while answering another one will make room.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// An accepted connection.
-pub(super) struct Connection {
-    pub(super) socket: TcpStream,
-    /// The time since which the server waits for the client's request or close. It is `None` during the response.
-    idle_since: Mutex<Option<Instant>>,
-}
+/// The time since which the server waits for a client's request or close. It is `None` during the response.
+#[derive(Clone, Default)]
+pub(super) struct Idle(Arc<Mutex<Option<Instant>>>);
 
-impl Connection {
-    pub(super) fn idle_since(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.idle_since
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+impl Idle {
+    pub(super) fn start(&self) {
+        *self.since() = Some(Instant::now());
+    }
+
+    pub(super) fn stop(&self) {
+        *self.since() = None;
+    }
+
+    fn since(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// A bounded set of open connections.
+/// A bounded set of open connections, each with its task.
 pub(super) struct Connections {
-    open: Vec<Weak<Connection>>,
+    open: Vec<(Idle, JoinHandle<()>)>,
     maximum: usize,
 }
 
@@ -40,29 +43,32 @@ impl Connections {
         }
     }
 
-    /// Waits until there is room, and then counts the connection until it is dropped.
-    pub(super) fn admit(&mut self, socket: TcpStream) -> Arc<Connection> {
+    /// Waits until there is room for another connection.
+    pub(super) async fn make_room(&mut self) {
         loop {
-            self.open.retain(|open| open.strong_count() > 0);
+            self.open.retain(|(_, task)| !task.is_finished());
             if self.open.len() < self.maximum {
-                break;
+                return;
             }
             self.evict();
-            thread::sleep(Duration::from_millis(1));
+            tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        let idle_since = Mutex::new(Some(Instant::now()));
-        let connection = Arc::new(Connection { socket, idle_since });
-        self.open.push(Arc::downgrade(&connection));
-        connection
+    }
+
+    /// Starts the task of a connection, and counts it until it ends.
+    pub(super) fn spawn<F>(&mut self, task: impl FnOnce(Idle) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let idle = Idle::default();
+        idle.start();
+        self.open.push((idle.clone(), tokio::spawn(task(idle))));
     }
 
     /// Ends the connection that has been idle longest, unless its request may still be on the way.
     fn evict(&self) {
-        let open = self.open.iter().filter_map(Weak::upgrade);
-        let idle = open.filter_map(|connection| {
-            let since = (*connection.idle_since())?;
-            Some((since, connection))
-        });
+        let open = self.open.iter();
+        let idle = open.filter_map(|(idle, task)| Some(((*idle.since())?, task)));
         let grace = if idle.clone().count() < self.maximum {
             GRACE
         } else {
@@ -71,21 +77,7 @@ impl Connections {
         if let Some((since, oldest)) = idle.min_by_key(|(since, _)| *since)
             && since.elapsed() >= grace
         {
-            // Only reading ends, so that a request that has just arrived can still be answered.
-            let _ = oldest.socket.shutdown(Shutdown::Read);
-            #[cfg(windows)]
-            cancel_blocked_calls(&oldest.socket);
+            oldest.abort();
         }
     }
-}
-
-/// Ends the calls that are blocked on a socket. On Windows, a shutdown affects only later calls.
-#[cfg(windows)]
-#[expect(unsafe_code, reason = "the standard library cannot cancel a call")]
-fn cancel_blocked_calls(socket: &TcpStream) {
-    use std::os::windows::io::AsRawSocket as _;
-    use windows_sys::Win32::System::IO::CancelIoEx;
-
-    // SAFETY: The borrow keeps the handle open, and a null pointer selects all of its operations.
-    unsafe { CancelIoEx(socket.as_raw_socket() as _, std::ptr::null()) };
 }

@@ -1,96 +1,76 @@
-//! The HTTP server of the explorer and of the metrics endpoint: one thread and one request for each connection.
+//! The HTTP server of the explorer and of the metrics endpoint. Each connection has one request.
 //!
-//! The crate `tiny_http` 0.12 stops accepting forever once the process lacks file descriptors, and does not always
-//! report that.
+//! One thread drives all sockets. A route may block, so each request gets a thread of its own.
 
 mod connections;
-mod request;
+mod exchange;
 
-use std::fmt::Write as _;
-use std::io::{self, BufRead, BufReader, Read, Write as _};
-use std::net::{Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use connections::{Connection, Connections};
-use request::{Head, MAX_BODY, path};
+use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue};
+use hyper::{Response, StatusCode};
+use tokio::net::TcpListener;
+use tokio::runtime::{self, Runtime};
+use tokio::sync::mpsc::{self, UnboundedReceiver};
+use tokio::task::AbortHandle;
 
-/// The time after which a client that neither sends nor reads is disconnected.
-const TIMEOUT: Duration = Duration::from_secs(10);
+use connections::Connections;
+use exchange::{Call, Service};
 
 /// The pause after a failed accept.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Answers a request, given its method, with `HEAD` as `GET`, its path without the query, and its body.
-type Route<'a> = dyn Fn(&str, &str, &mut dyn Read) -> Reply + Sync + 'a;
+type Route<'a> = dyn Fn(&str, &str, &[u8]) -> Reply + Sync + 'a;
 
 /// The response to a request.
-pub struct Reply {
-    status: u16,
-    headers: Vec<(&'static str, &'static str)>,
-    body: String,
-}
+pub struct Reply(Response<String>);
 
 impl Reply {
     /// Returns a successful response.
     pub fn ok(content_type: &'static str, body: String) -> Self {
-        Reply {
-            status: 200,
-            headers: vec![("Content-Type", content_type)],
-            body,
-        }
+        let mut response = Response::new(body);
+        let content_type = HeaderValue::from_static(content_type);
+        response.headers_mut().insert(CONTENT_TYPE, content_type);
+        Reply(response)
     }
 
     /// Returns an error in plain text.
     pub fn error(status: u16, message: impl Into<String>) -> Self {
-        Reply {
-            status,
-            ..Reply::ok("text/plain; charset=utf-8", message.into())
-        }
+        let mut reply = Reply::ok("text/plain; charset=utf-8", message.into());
+        *reply.0.status_mut() = StatusCode::from_u16(status).expect("a status has three digits");
+        reply
     }
 
     /// Returns the error for a method other than the `allowed` ones.
     pub fn wrong_method(allowed: &'static str) -> Self {
         let mut reply = Reply::error(405, format!("allowed methods: {allowed}\n"));
-        reply.headers.push(("Allow", allowed));
+        let allowed = HeaderValue::from_static(allowed);
+        reply.0.headers_mut().insert(ALLOW, allowed);
         reply
     }
+}
 
-    /// Returns the whole response to a request with this head.
-    fn encode(&self, request: &Head) -> String {
-        let version = if request.is_http_1_0 { "1.0" } else { "1.1" };
-        let reason = match self.status {
-            200 => "OK",
-            400 => "Bad Request",
-            404 => "Not Found",
-            405 => "Method Not Allowed",
-            _ => "Error",
-        };
-        // `httpdate` panics on a time before 1970.
-        let date = httpdate::fmt_http_date(SystemTime::now().max(UNIX_EPOCH));
-        let mut text = format!(
-            "HTTP/{version} {} {reason}\r\nDate: {date}\r\nConnection: close\r\nContent-Length: {}\r\n",
-            self.status,
-            self.body.len()
-        );
-        for (name, value) in &self.headers {
-            let _ = write!(text, "{name}: {value}\r\n");
-        }
-        text += "\r\n";
-        if request.method != "HEAD" {
-            text += &self.body;
-        }
-        text
-    }
+/// The hosts that a request may name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Hosts {
+    /// IP addresses, `localhost`, and the name in the server's address. A web site that makes its own name resolve to
+    /// the server (DNS rebinding) therefore cannot read the responses.
+    Own,
+    /// Any host.
+    Any,
 }
 
 /// A listening socket.
 pub struct Server {
-    listener: TcpListener,
+    runtime: Runtime,
     address: SocketAddr,
-    max_connections: usize,
-    is_stopped: AtomicBool,
+    calls: UnboundedReceiver<Call>,
+    accepting: AbortHandle,
 }
 
 impl Server {
@@ -98,13 +78,29 @@ impl Server {
     ///
     /// # Errors
     /// If the address cannot be used.
-    pub fn bind(address: &str, max_connections: usize) -> io::Result<Self> {
-        let listener = TcpListener::bind(address)?;
+    pub fn bind(address: &str, max_connections: usize, hosts: Hosts) -> io::Result<Self> {
+        let runtime = runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
+        let listener = std::net::TcpListener::bind(address)?;
+        listener.set_nonblocking(true)?;
+        let listener = {
+            let _context = runtime.enter();
+            TcpListener::from_std(listener)?
+        };
+        let (sender, calls) = mpsc::unbounded_channel();
+        let service = Service {
+            calls: sender,
+            hosts,
+            address: address.to_owned(),
+        };
+        let address = listener.local_addr()?;
+        let accepting = runtime.spawn(accept(listener, max_connections, Arc::new(service)));
         Ok(Self {
-            address: listener.local_addr()?,
-            listener,
-            max_connections,
-            is_stopped: AtomicBool::new(false),
+            runtime,
+            address,
+            calls,
+            accepting: accepting.abort_handle(),
         })
     }
 
@@ -113,72 +109,34 @@ impl Server {
         self.address
     }
 
+    /// Returns a function that makes [`Self::serve`] return once the open connections have ended.
+    pub(crate) fn stopper(&self) -> impl FnOnce() + use<> {
+        let accepting = self.accepting.clone();
+        move || accepting.abort()
+    }
+
     /// Answers requests until the server is stopped. No error ends it.
-    pub fn serve(&self, route: &Route<'_>) {
-        let mut connections = Connections::new(self.max_connections);
+    pub fn serve(mut self, route: &Route<'_>) {
         thread::scope(|scope| {
-            while !self.is_stopped.load(SeqCst) {
-                // An error of `respond` concerns only its own client.
-                let spawned = self.listener.accept().and_then(|(socket, _)| {
-                    let connection = connections.admit(socket);
-                    thread::Builder::new().spawn_scoped(scope, move || respond(&connection, route))
-                });
-                if spawned.is_err() {
-                    // The process lacks descriptors or threads. Meanwhile, clients wait in the socket's backlog.
-                    thread::sleep(PAUSE);
-                }
+            while let Some(call) = self.runtime.block_on(self.calls.recv()) {
+                // If the process lacks threads, the client gets an error for the dropped call.
+                _ = thread::Builder::new().spawn_scoped(scope, move || call.answer(route));
             }
         });
     }
-
-    /// Makes [`Self::serve`] return once its open connections have ended.
-    pub(crate) fn stop(&self) {
-        self.is_stopped.store(true, SeqCst);
-        let mut address = self.address;
-        if address.ip().is_unspecified() {
-            address.set_ip(match address {
-                SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
-                SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
-            });
-        }
-        // Only a connection ends a waiting accept.
-        let _ = TcpStream::connect(address);
-    }
 }
 
-/// Answers the first request of a connection.
-fn respond(connection: &Connection, route: &Route<'_>) -> io::Result<()> {
-    let mut socket = &connection.socket;
-    socket.set_read_timeout(Some(TIMEOUT))?;
-    socket.set_write_timeout(Some(TIMEOUT))?;
-    let mut reader = BufReader::new(socket);
-    // A browser opens connections in advance, and would take an error for the answer to its next request.
-    if reader.fill_buf()?.is_empty() {
-        return Ok(());
+async fn accept(listener: TcpListener, max_connections: usize, service: Arc<Service>) {
+    let mut connections = Connections::new(max_connections);
+    loop {
+        let Ok((socket, _)) = listener.accept().await else {
+            // The process lacks descriptors. Meanwhile, clients wait in the socket's backlog.
+            tokio::time::sleep(PAUSE).await;
+            continue;
+        };
+        connections.make_room().await;
+        connections.spawn(|idle| Arc::clone(&service).exchange(socket, idle));
     }
-    let mut head = Head::default();
-    let parsed = head.read(&mut reader);
-    *connection.idle_since() = None;
-    let reply = match parsed {
-        Err(refusal) => refusal,
-        Ok(()) => {
-            if head.expects_continue {
-                socket.write_all(b"HTTP/1.1 100 Continue\r\n\r\n")?;
-            }
-            let method = if head.method == "HEAD" {
-                "GET"
-            } else {
-                &head.method
-            };
-            route(method, path(&head.target), &mut head.body(&mut reader))
-        }
-    };
-    socket.write_all(reply.encode(&head).as_bytes())?;
-    socket.shutdown(Shutdown::Write)?;
-    *connection.idle_since() = Some(Instant::now());
-    // A close with unread input could make the client lose the response.
-    io::copy(&mut reader.take(MAX_BODY), &mut io::sink())?;
-    Ok(())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::thread;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_cli::http::{Reply, Server};
+use concord_cli::http::{Hosts, Reply, Server};
 use prometheus::core::Collector;
 use prometheus::{
     Histogram, HistogramOpts, IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder,
@@ -127,7 +127,8 @@ impl Metrics {
         let Some(address) = &self.address else {
             return Ok(());
         };
-        let server = Server::bind(address, max_connections)
+        // Monitoring reaches a node under names that the node does not know.
+        let server = Server::bind(address, max_connections, Hosts::Any)
             .with_context(|| format!("{address}: cannot serve metrics"))?;
         ready["metrics"] = server.address().to_string().into();
         thread::spawn(move || server.serve(&|method, path, _| route(method, path, &gather)));
