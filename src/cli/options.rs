@@ -5,6 +5,7 @@ use std::str::FromStr;
 use std::thread;
 use std::time::Duration;
 
+use bytesize::ByteSize;
 use clap::{Args, ValueEnum};
 use concord_checker::registry::{Budget, Subject};
 use concord_logs::conformance::records::check_room;
@@ -287,25 +288,12 @@ pub fn parse_seconds(text: &str) -> Result<Duration, String> {
 /// Parses a number of bytes above zero, with a decimal (`500M`) or binary (`2GiB`) unit or none.
 pub fn parse_size(text: &str) -> Result<usize, String> {
     const EXPECTED: &str = "expected bytes above zero, such as 500M or 2GiB";
-    let digits = text.trim_end_matches(|c: char| !c.is_ascii_digit());
-    let unit = text[digits.len()..].trim().to_ascii_lowercase();
-    let number: usize = digits.parse().map_err(|_| EXPECTED)?;
-    let factor: usize = match unit.as_str() {
-        "" | "b" => 1,
-        "k" | "kb" => 1_000,
-        "m" | "mb" => 1_000_000,
-        "g" | "gb" => 1_000_000_000,
-        "t" | "tb" => 1_000_000_000_000,
-        "ki" | "kib" => 1 << 10,
-        "mi" | "mib" => 1 << 20,
-        "gi" | "gib" => 1 << 30,
-        "ti" | "tib" => 1 << 40,
-        _ => return Err(EXPECTED.to_owned()),
-    };
-    match number.checked_mul(factor) {
-        Some(0) => Err(EXPECTED.to_owned()),
-        Some(bytes) => Ok(bytes),
-        None => Err("more bytes than this machine can address".to_owned()),
+    let ByteSize(bytes) = text.parse().map_err(|_| EXPECTED)?;
+    match usize::try_from(bytes) {
+        Ok(0) => Err(EXPECTED.to_owned()),
+        // The parser saturates.
+        Ok(usize::MAX) | Err(_) => Err("more bytes than this machine can address".to_owned()),
+        Ok(bytes) => Ok(bytes),
     }
 }
 
@@ -315,14 +303,22 @@ mod tests {
 
     #[test]
     fn sizes_have_decimal_and_binary_units() {
-        let sizes = ["7", "500M", "500 MB", "2GiB", "1ki"].map(parse_size);
-        let bytes = [7, 500_000_000, 500_000_000, 2 << 30, 1024];
+        let sizes = ["7", "500M", "500 MB", "2GiB", "1ki", "1.5g", "3Tb"].map(parse_size);
+        let bytes = [
+            7,
+            500_000_000,
+            500_000_000,
+            2 << 30,
+            1024,
+            1_500_000_000,
+            3_000_000_000_000,
+        ];
         assert_eq!(sizes, bytes.map(Ok));
     }
 
     #[test]
     fn invalid_sizes_are_refused() {
-        for text in ["", "0", "0G", "M", "-1", "1.5G", "5 apples", "99999999999T"] {
+        for text in ["", "0", "0G", "M", "-1", "1,5G", "5 apples", "99999999999T"] {
             assert!(parse_size(text).is_err(), "{text}");
         }
     }
