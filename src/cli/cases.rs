@@ -24,15 +24,16 @@ pub(crate) struct Cases {
 
     /// The coverage goal of the schedules. The shortest schedules come first, and their number is small but not
     /// minimal.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Method")]
     cover: CoverTarget,
 
     /// Cover action kinds and ignore their arguments, which needs far fewer schedules.
-    #[arg(long)]
+    #[arg(long, help_heading = "Method")]
     by_kind: bool,
 
     /// Add N random walks.
     #[arg(long, value_name = "N", required_if_eq("cover", "nothing"), value_parser = value_parser!(u32).range(1..))]
+    #[arg(help_heading = "Method")]
     walks: Option<u32>,
 
     /// Maximum number of steps in a walk.
@@ -41,10 +42,11 @@ pub(crate) struct Cases {
 
     /// Seed of the random walks.
     #[arg(long, value_name = "S", requires = "walks", default_value_t = 1)]
+    #[arg(help_heading = "Method")]
     seed: u64,
 
     /// Write one file per schedule to this directory, which must be new or empty.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
 }
 

@@ -21,7 +21,7 @@ struct Check {
     #[command(flatten)]
     check: check::Check,
     /// Allow stuttering, as TLA+ does: a path may stop wherever no fair action is enabled.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     may_stop: bool,
 }
 

@@ -43,21 +43,22 @@ pub(crate) struct Graph {
     name: String,
 
     /// Output format (default: `dot` for a model, `svg` for a counterexample). A state graph as `svg` needs Graphviz.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = "Output")]
     format: Option<GraphFormat>,
 
     /// Maximum number of states to draw. A larger graph is drawn as its strongly connected components or, if there are
     /// too many, truncated to the states nearest the initial ones.
     #[arg(long, value_name = "N", default_value_t = 500)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(help_heading = "Limits")]
     max_states: u32,
 
     /// Draw one box for each strongly connected component.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     components: bool,
 
     /// Preset bounds of the model.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "What to check")]
     budget: BudgetName,
 }
 

@@ -19,6 +19,7 @@ pub(crate) struct InputArgs {
     /// Maximum size of standard input or another pipe, which is copied to a temporary file. The file is in TMPDIR. A
     /// larger input is refused with exit code 2.
     #[arg(long, value_name = "SIZE", value_parser = parse_size, default_value = "1GiB")]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     max_pipe: usize,
 }
 

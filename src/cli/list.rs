@@ -32,7 +32,7 @@ pub(crate) struct List {
     names: Vec<String>,
 
     /// Output format. `json` prints one `concord.list/1` document, which describes all models unless names are given.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     format: Format,
 }
 

@@ -103,6 +103,7 @@ pub struct Allowed {
     /// Pass in spite of the omission with this name. May be repeated. A check that has not exercised something is
     /// inconclusive, and prints the name of that omission.
     #[arg(long = "allow", id = "allow", value_name = "NAME")]
+    #[arg(help_heading = "What to check", hide_short_help = true)]
     pub names: Vec<String>,
 }
 
@@ -112,10 +113,12 @@ pub(crate) struct StateFilter {
     /// Print only this part of each state, such as `a.disk` or `*.clock`. May be repeated. A path can index a list, as
     /// in `*.log[0]`.
     #[arg(long, value_name = "PATH")]
+    #[arg(help_heading = "Output", hide_short_help = true)]
     show: Vec<String>,
 
     /// Omit this part of each state. May be repeated, and overrides --show.
     #[arg(long, value_name = "PATH")]
+    #[arg(help_heading = "Output", hide_short_help = true)]
     hide: Vec<String>,
 }
 

@@ -25,7 +25,7 @@ pub struct Page {
 
     /// Write an HTML page with verdicts and counterexamples to FILE instead of the other reports. It is the page of
     /// `explore` as one self-contained file, without manual steps.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     html: Option<PathBuf>,
 }
 

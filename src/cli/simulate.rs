@@ -42,40 +42,43 @@ pub struct RandomWalks {
 
     /// Seed of the random walks.
     #[arg(long, value_name = "S", default_value_t = 1)]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     pub seed: u64,
 
     /// Maximum number of walks.
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
+    #[arg(help_heading = "Method")]
     walks: u64,
 
     /// Maximum number of steps in a walk (default: 60 to 2000 for a CRDT or a node, as in `check` for a sampled model,
     /// and otherwise 100). D is at most 100,000.
     #[arg(long, value_name = "D", value_parser = value_parser!(u32).range(1..=100_000))]
+    #[arg(hide_short_help = true)]
     depth: Option<u32>,
 
     /// Continue after a violation. The findings of a CRDT or a node are grouped by cause.
-    #[arg(long)]
+    #[arg(long, help_heading = "Method", hide_short_help = true)]
     keep_going: bool,
 
     /// Preset bounds, which --bound can change.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "What to check")]
     budget: BudgetName,
 
     /// Change a bound, for example `calls=20`.
-    #[arg(long, value_name = "NAME=N")]
+    #[arg(long, value_name = "NAME=N", help_heading = "What to check")]
     bound: Vec<BoundChange>,
 
     /// Check only this property. May be repeated. An exception in a node is still reported, but ends only its walk.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = "What to check")]
     property: Vec<String>,
 
     /// Check only the specification's invariants and convergence. Skips the comparisons with a second implementation,
     /// which a valid change of a built-in protocol can violate.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     no_comparisons: bool,
 
     /// Also check that every state has an enabled action, unless the system has terminated.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     deadlock: bool,
 
     #[command(flatten)]
@@ -83,30 +86,33 @@ pub struct RandomWalks {
 
     /// Exit with 1 if the walks have an omission, or if the timeout cuts them short. With the default number of walks,
     /// it suffices to take as many steps as the walks of `check` do.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     strict: bool,
 
     /// Number of threads (default: one per core). Does not affect the result.
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1024))]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     threads: Option<u16>,
 
     /// Maximum time, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits")]
     pub timeout: Option<Duration>,
 
     /// How much of each state to print in a counterexample.
     #[arg(long, value_enum, default_value_t)]
+    #[arg(help_heading = "Output", hide_short_help = true)]
     states: StatesShown,
 
     #[command(flatten)]
     filter: StateFilter,
 
     /// Output format. `json` prints one `concord.check/1` document, with a field `simulation`.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     pub format: Format,
 
     /// Also save every counterexample in this directory, for `concord rerun`.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
 }
 

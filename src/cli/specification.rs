@@ -24,24 +24,27 @@ pub(crate) struct ModelArgs {
     name: String,
 
     /// Preset bounds, which --bound can change.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "What to check")]
     budget: BudgetName,
 
     /// Change a bound, for example `calls=20`.
-    #[arg(long, value_name = "NAME=N")]
+    #[arg(long, value_name = "NAME=N", help_heading = "What to check")]
     bound: Vec<BoundChange>,
 
     /// Maximum number of candidate states for one log line (default 100,000), and of states searched for coverage
     /// (default 1,000,000).
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     max_states: Option<u32>,
 
     /// Maximum time of one search, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits")]
     timeout: Option<Duration>,
 
     /// Maximum memory of the process (by default 4GiB, or 3/4 of the cgroup limit if that is less).
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(help_heading = "Limits")]
     memory: Option<usize>,
 }
 

@@ -35,58 +35,60 @@ pub(crate) struct Validate {
     logs: Vec<PathBuf>,
 
     /// A TOML file that maps log lines to actions and states.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Input")]
     mapping: Option<PathBuf>,
 
     /// Action kinds that are not logged, overriding the mapping; `*` means all kinds.
     #[arg(long, value_name = "KIND,...", value_delimiter = ',')]
+    #[arg(help_heading = "Input", hide_short_help = true)]
     hidden: Vec<String>,
 
     /// Maximum number of hidden actions before each line.
     #[arg(long, value_name = "N", requires = "hidden", default_value_t = 3)]
+    #[arg(help_heading = "Input", hide_short_help = true)]
     max_hidden: u16,
 
     /// Treat each LOG as a separate run. Without this flag, the files are the nodes of one run.
-    #[arg(long)]
+    #[arg(long, help_heading = "Input")]
     apart: bool,
 
     #[command(flatten)]
     allowed: Allowed,
 
     /// Make a run inconclusive if it has a warning, such as an empty file beside others or an unused rule.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     strict: bool,
 
     /// Count all model paths that explain the log, instead of stopping at the first if there are many.
-    #[arg(long)]
+    #[arg(long, help_heading = "Method", hide_short_help = true)]
     exhaustive: bool,
 
     /// Enable symmetry reduction, for logs whose lines name only action kinds. The kinds must name no node.
-    #[arg(long)]
+    #[arg(long, help_heading = "Method", hide_short_help = true)]
     symmetry: bool,
 
     /// Also report which parts of the model the runs covered and missed. Each run contributes the explanation that was
     /// found with the fewest hidden steps. The HTML page and the JSON document list up to 1,000 unvisited items in each
     /// row.
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     coverage: bool,
 
     /// Output format. `json` prints one `concord.validate/1` document.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     format: Format,
 
     /// Save the accepted prefix of each refused run in this directory, for `rerun` and `graph`. A prefix of more than
     /// 100,000 steps is not saved. `rerun` confirms the refusal until the model explains the next line.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
 
     /// Also write an HTML page with verdicts, counterexamples and coverage. It shows explained prefixes of at most
     /// 2,000 steps.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     html: Option<PathBuf>,
 
     /// Also write a JUnit report with a test case for each run.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     junit: Option<PathBuf>,
 
     #[command(flatten)]

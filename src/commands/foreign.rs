@@ -34,6 +34,7 @@ pub(super) struct NodeArgs {
 
     /// Maximum time for one answer of the node, in seconds (by default 10). Replaces the scenario's `timeout`.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, requires = "node")]
+    #[arg(hide_short_help = true)]
     node_timeout: Option<Duration>,
 
     /// A file in place of a model's name, which is what forgotten quotes around the command leave.

@@ -86,33 +86,37 @@ pub struct Check {
 
     /// Check only the variants (models with a seeded bug).
     #[arg(long, conflicts_with = "no_faults")]
+    #[arg(help_heading = "What to check", hide_short_help = true)]
     faults: bool,
 
     /// Check only the correct models.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     no_faults: bool,
 
     /// Check only shard M of N, to split the runs among CI jobs.
     #[arg(long, value_name = "M/N")]
+    #[arg(help_heading = "What to check", hide_short_help = true)]
     partition: Option<Partition>,
 
     /// Preset bounds. Variants always use the quick bounds.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "What to check")]
     budget: BudgetName,
 
     /// Change a bound in the models that have it, for example `calls=4`. May be repeated. A variant may escape under
     /// smaller bounds. If no selected model has the bound, the error names those that do. A lowered bound waives the
     /// requirements that it rules out.
-    #[arg(long, value_name = "NAME=N")]
+    #[arg(long, value_name = "NAME=N", help_heading = "What to check")]
     bound: Vec<BoundChange>,
 
     /// Number of threads, shared among the runs (default: one per core). Does not affect the result.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     threads: Option<u16>,
 
     /// Maximum number of states in one run. The cutoff is deterministic. A run never holds more than 4,294,967,294
     /// states. Cannot be combined with a search on disk or across processes.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     max_states: Option<u64>,
 
     /// Maximum time for all runs together, in seconds. The smallest models finish first. The audit of a node can take
@@ -120,16 +124,19 @@ pub struct Check {
     /// running handler ends first, and a counterexample is still replayed. A Rust model that does not return is
     /// reported as inconclusive after five more seconds, or a twentieth of the running time if that is longer.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits")]
     timeout: Option<Duration>,
 
     /// Maximum memory of the process, for example 500M or 2GiB. The runs then take turns. On Linux, a search also ends,
     /// as inconclusive, at about two thirds of `ulimit -v` or `ulimit -d`.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(help_heading = "Limits")]
     memory: Option<usize>,
 
     /// Spill states to disk, using at most SIZE per run, once they exceed --memory (by default up to 2GiB). Files go to
     /// TMPDIR or the checkpoint. With --hosts or --workers, SIZE applies to each process or worker.
     #[arg(long, value_name = "SIZE", value_parser = parse_size, conflicts_with = "max_states")]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     disk: Option<usize>,
 
     /// Search on disk in this directory, so that `resume DIR` can continue after any interruption. The search saves
@@ -137,6 +144,7 @@ pub struct Check {
     /// deleted.
     #[arg(long, value_name = "DIR", conflicts_with = "max_states")]
     #[serde(skip)]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     checkpoint: Option<PathBuf>,
 
     /// Run a distributed search. FILE has one line HOST:PORT per process.
@@ -147,28 +155,32 @@ pub struct Check {
         conflicts_with = "max_states"
     )]
     #[arg(hide = !cfg!(feature = "distributed"))]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     hosts: Option<PathBuf>,
 
     /// The index of this process in --hosts, counted from 0.
     #[arg(long, value_name = "I", requires = "hosts")]
     #[serde(skip)]
     #[arg(hide = !cfg!(feature = "distributed"))]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     process: Option<usize>,
 
     /// Run the distributed search with N in-process workers.
     #[arg(long, value_name = "N", conflicts_with_all = ["max_states", "hosts"])]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=MAX_WORKERS))]
     #[arg(hide = !cfg!(feature = "distributed"))]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     workers: Option<u16>,
 
     /// Method by which nodes are checked (default: auto). The default is `search` with --max-states, a maximum depth, a
     /// disk or several processes.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = "Method", hide_short_help = true)]
     method: Option<MethodName>,
 
     /// Skip liveness properties, and the variants that violate only those.
     #[arg(long)]
     #[serde(default)]
+    #[arg(help_heading = "What to check", hide_short_help = true)]
     safety_only: bool,
 
     /// Check only the specification's invariants and convergence. Skips the comparisons with a second implementation,
@@ -176,23 +188,27 @@ pub struct Check {
     /// Counterexamples record this flag as the bound `no_comparisons`.
     #[arg(long)]
     #[serde(default)]
+    #[arg(help_heading = "What to check", hide_short_help = true)]
     no_comparisons: bool,
 
     /// Enable symmetry reduction. States count as one if they differ only by a permutation of interchangeable nodes.
     /// Liveness properties are refused, so skip them with --safety-only.
     #[arg(long)]
     #[serde(default)]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     symmetry: bool,
 
     /// Check only this property, and the variants that must violate it. May be repeated.
     #[arg(long, value_name = "NAME")]
     #[serde(default)]
+    #[arg(help_heading = "What to check")]
     property: Vec<String>,
 
     /// Also check that every state has an enabled action, unless the system has terminated. This also applies with
     /// --property.
     #[arg(long)]
     #[serde(default)]
+    #[arg(help_heading = "What to check", hide_short_help = true)]
     deadlock: bool,
 
     #[command(flatten)]
@@ -202,46 +218,52 @@ pub struct Check {
     /// Waive nothing that a lowered --bound rules out, and tolerate no warning.
     #[arg(long)]
     #[serde(default)]
+    #[arg(help_heading = "What to check", hide_short_help = true)]
     strict: bool,
 
     /// Keep all states in memory and compare them by Eq, instead of about 64 MiB of them.
     #[arg(long)]
     #[serde(default)]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     exact: bool,
 
     /// Seed of the fingerprint function. A second run with another seed guards against collisions.
     #[arg(long, value_name = "S")]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     fingerprint_seed: Option<u64>,
 
     /// Seed of the random walks of a sampled model, and of a CRDT or a node without explicit bounds.
     #[arg(long, value_name = "S", default_value_t)]
     #[serde(default)]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     seed: u64,
 
     /// Use 128-bit instead of 64-bit fingerprints. They take 8 more bytes for each state.
     #[arg(long)]
     #[serde(default)]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     wide_fingerprints: bool,
 
     /// End a search at its first safety violation, and the check at the first run that fails. The search still finishes
     /// the depth of that violation.
-    #[arg(long)]
+    #[arg(long, help_heading = "Method", hide_short_help = true)]
     fail_fast: bool,
 
     /// Print every run and its restrictions. Also explains every failure, and why a method did not apply. Below the
     /// verdict, it gives the meaning and the remedy of each restriction. Without this flag, only the simplest failure
     /// of each system is shown in full.
-    #[arg(short, long, conflicts_with = "quiet")]
+    #[arg(short, long, conflicts_with = "quiet", help_heading = "Output")]
     verbose: bool,
 
     /// Print only the verdict and its restrictions.
-    #[arg(short, long)]
+    #[arg(short, long, help_heading = "Output")]
     quiet: bool,
 
     /// How much of each state to print in a counterexample. `full` also prints whole messages. Otherwise a JSON message
     /// shows its type and the fields that distinguish it from the other messages, and `…` stands for the rest.
     /// Different messages that would still look equal are numbered, as in `#2`.
     #[arg(long, value_enum, default_value_t)]
+    #[arg(help_heading = "Output", hide_short_help = true)]
     states: StatesShown,
 
     #[command(flatten)]
@@ -249,19 +271,19 @@ pub struct Check {
     filter: StateFilter,
 
     /// Output format. `json` prints one `concord.check/1` document.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     format: Format,
 
     /// Also write a JUnit report to this file. It has a suite for each model and a case for each run. To protect
     /// inputs, an existing file is replaced only if it is empty, holds XML or HTML, or is plain text named `*.xml` or
     /// `*.html`.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     junit: Option<PathBuf>,
 
     /// Also save every counterexample in this directory, for `concord rerun`. An earlier file of the same name with
     /// other steps is moved to `DIR/.replaced`, which `rerun DIR` skips. A symbolic link inside the directory is
     /// replaced or refused, so its target stays unchanged.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
 
     /// The value of `--may-stop`, which only a program's own models have.

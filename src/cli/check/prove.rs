@@ -43,79 +43,87 @@ pub struct Prove {
 
     /// Run only the variants (code with a seeded bug).
     #[arg(long, conflicts_with = "no_faults")]
+    #[arg(help_heading = "What to check", hide_short_help = true)]
     faults: bool,
 
     /// Run only the proofs of the correct code.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     no_faults: bool,
 
     #[command(flatten)]
     allowed: Allowed,
 
     /// Do not pass a proof that has warnings. Its verdict is then `unknown`, and the exit code is 3.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     strict: bool,
 
     /// Run only shard M of N, to split the runs among CI jobs.
     #[arg(long, value_name = "M/N")]
+    #[arg(help_heading = "What to check", hide_short_help = true)]
     partition: Option<Partition>,
 
     /// The name or path of z3 or cvc5 (default: the first of them in PATH).
-    #[arg(long, value_name = "PROGRAM")]
+    #[arg(long, value_name = "PROGRAM", help_heading = "Method")]
     solver: Option<PathBuf>,
 
     /// Maximum CPU time of the solver for one query, in seconds (default: 10, unless a proof sets it). A lower hard
     /// limit of the shell still applies.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     query_timeout: Option<Duration>,
 
     /// Save every query in this directory, as SMT-LIB with the solver's answer. Another solver then fails on a query if
     /// it disagrees.
     #[arg(long, value_name = "DIR")]
+    #[arg(help_heading = "Output", hide_short_help = true)]
     save_queries: Option<PathBuf>,
 
     /// Size of the search, the random walks and the comparison. `full` is 50 times `quick`.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "What to check")]
     budget: BudgetName,
 
     /// Seed of the random walks and the comparison.
     #[arg(long, value_name = "S")]
+    #[arg(help_heading = "Method", hide_short_help = true)]
     seed: Option<u64>,
 
     /// Number of runs at once (default: one per core). Does not affect the result.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     threads: Option<u16>,
 
     /// Maximum time for all runs together, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits")]
     timeout: Option<Duration>,
 
     /// End at the first run that fails.
-    #[arg(long)]
+    #[arg(long, help_heading = "Method", hide_short_help = true)]
     fail_fast: bool,
 
     /// Print every run, and explain every failure.
-    #[arg(short, long, conflicts_with = "quiet")]
+    #[arg(short, long, conflicts_with = "quiet", help_heading = "Output")]
     verbose: bool,
 
     /// Print only the verdict and its restrictions.
-    #[arg(short, long)]
+    #[arg(short, long, help_heading = "Output")]
     quiet: bool,
 
     /// How much of each state to print in a counterexample.
     #[arg(long, value_enum, default_value_t)]
+    #[arg(help_heading = "Output", hide_short_help = true)]
     states: StatesShown,
 
     /// Output format. `json` prints one `concord.check/1` document.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     format: Format,
 
     /// Also write a JUnit report to this file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     junit: Option<PathBuf>,
 
     /// Also save every counterexample in this directory, for `concord rerun`.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
 }
 

@@ -27,30 +27,35 @@ pub struct Resume {
 
     /// Number of threads. Does not affect the result.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(help_heading = "Limits")]
     threads: Option<u16>,
 
     /// Maximum time from now, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits")]
     timeout: Option<Duration>,
 
     /// Maximum memory of the process.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(help_heading = "Limits")]
     memory: Option<usize>,
 
     /// Maximum size of the files of one run, for each process or worker.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(help_heading = "Limits")]
     disk: Option<usize>,
 
     /// The index of this process, for a check with --hosts. Every process of a distributed search needs it.
-    #[arg(long, value_name = "I")]
+    #[arg(long, value_name = "I", help_heading = "Method")]
     process: Option<usize>,
 
     /// A new hosts file, if the processes have moved.
     #[arg(long, value_name = "FILE", requires = "process")]
+    #[arg(help_heading = "Method")]
     hosts: Option<PathBuf>,
 
     /// Output format. `json` prints one `concord.check/1` document.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = "Output")]
     format: Option<Format>,
 }
 

@@ -53,20 +53,22 @@ pub(crate) struct Explore {
     addr: String,
 
     /// Preset bounds of the model.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "What to check")]
     budget: BudgetName,
 
     /// Maximum time to check each variant, in seconds (default: 60).
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits")]
     timeout: Option<Duration>,
 
     /// Maximum number of states to check per variant. Manual walks are not limited.
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(help_heading = "Limits")]
     max_states: u32,
 
     /// Seed of the random walks that follow the search of a CRDT or a node without explicit bounds.
-    #[arg(long, value_name = "S", default_value_t)]
+    #[arg(long, value_name = "S", default_value_t, help_heading = "Method")]
     seed: u64,
 }
 

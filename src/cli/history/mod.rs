@@ -63,67 +63,70 @@ pub(crate) struct HistoryCommand {
 
     /// The data type that the operations act on. By default, it is inferred from their functions. A history that fits
     /// several data types is unusable.
-    #[arg(long, value_parser = model_parser())]
+    #[arg(long, value_parser = model_parser(), help_heading = "What to check")]
     model: Option<Model>,
 
     /// The value of every object before its first update, in JSON or EDN. By default, a register or key is null, a set
     /// is empty, and a count is 0.
     #[arg(long, value_name = "VALUE", value_parser = parse_initial, allow_negative_numbers = true)]
+    #[arg(help_heading = "Input", hide_short_help = true)]
     initial: Option<Value>,
 
     /// A TOML file that says what the fields, functions, outcomes and times of the records mean.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Input")]
     mapping: Option<PathBuf>,
 
     /// Treat the files as the clients of one history, and order their events by time. The clients must share a clock.
     /// Process names are local to each file, and a file's records without a process belong to one process.
-    #[arg(long)]
+    #[arg(long, help_heading = "Input")]
     merge: bool,
 
     /// The consistency model to check.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "What to check")]
     consistency: Consistency,
 
     /// With `eventual`: a process must see its own updates.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check")]
     read_your_writes: bool,
 
     /// With `eventual`: a process must keep seeing the updates that it has seen.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     monotonic_reads: bool,
 
     /// With `eventual` or `causal`: treat only marked reads as final, for a run that ends before the replicas converge.
     /// A key then needs no final read.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     only_marked_final: bool,
 
     #[command(flatten)]
     allowed: Allowed,
 
     /// Require a final read of each updated key even with `--only-marked-final`.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check", hide_short_help = true)]
     strict: bool,
 
     /// Maximum time to check one history after it is read, in seconds. Deciding linearizability is NP-complete, so set
     /// this in CI. It replaces the work limits of the searches that have one.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits")]
     timeout: Option<Duration>,
 
     /// Maximum memory of the process (by default 4GiB, or 3/4 of the cgroup limit if that is less).
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(help_heading = "Limits")]
     memory: Option<usize>,
 
     /// Output format. `json` prints one `concord.history/1` document.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     format: Format,
 
     /// Also write an HTML page with a timeline of each history. It draws at most 60 operations of a refused
     /// sub-history, with one lane per process. Arrows connect at most 24 operations.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     html: Option<PathBuf>,
 
     /// Also write a JUnit report with a test case for each history.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     junit: Option<PathBuf>,
 
     #[command(flatten)]

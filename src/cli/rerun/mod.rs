@@ -47,22 +47,23 @@ pub(crate) struct RerunCommand {
 
     /// The expected result. `holds` also checks the model again with the saved bounds, depth and seed, because other
     /// steps may still violate the property.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "What to check")]
     expect: Expected,
 
     /// Maximum time for the searches and walks that confirm a fix, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits")]
     timeout: Option<Duration>,
 
     /// How much of each state to print. For a fixed bug or several files, steps are printed only with --states, --show or --hide.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = "Output")]
     states: Option<StatesShown>,
 
     #[command(flatten)]
     filter: StateFilter,
 
     /// Output format. `json` prints one `concord.rerun/1` document per file, one per line.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     format: Format,
 }
 

@@ -82,19 +82,19 @@ pub(crate) struct NodeArguments {
 
     /// Root certificates, one of which signed each member's certificate (PEM). The file may hold several roots, and
     /// text outside them is ignored. It is read when the node starts.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Authentication")]
     ca: PathBuf,
 
     /// This node's certificate (PEM).
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Authentication")]
     cert: PathBuf,
 
     /// Private key of this node's certificate (PEM).
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Authentication")]
     key: PathBuf,
 
     /// Write a `concord/1` trace to this file; it is continued after a crash.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
     trace: Option<PathBuf>,
 
     #[command(flatten)]
@@ -111,7 +111,7 @@ pub(crate) struct NodeArguments {
 #[derive(Args)]
 pub(crate) struct Certificates {
     /// Directory for root.pem, NAME.pem and NAME.key.
-    #[arg(long, value_name = "DIRECTORY")]
+    #[arg(long, value_name = "DIRECTORY", help_heading = "Output")]
     out: PathBuf,
 
     /// Names of the nodes.

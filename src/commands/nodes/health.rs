@@ -22,12 +22,12 @@ pub(super) struct StoreOptions {
     /// passing it, because damage can destroy the stored name. NAME has 1 to 64 ASCII letters, digits, `.`, `_` or `-`,
     /// and does not authenticate peers. A named node refuses peers with another name or none, and the store of another
     /// cluster.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
     pub(super) cluster: Option<ClusterName>,
 
     /// Start from the intact records of a damaged store and serve them, even if no peer can supply the rest. Their
     /// values may be wrong. Pass this flag for one start only.
-    #[arg(long)]
+    #[arg(long, help_heading = "Storage", hide_short_help = true)]
     accept_loss: bool,
 }
 

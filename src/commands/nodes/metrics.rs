@@ -21,7 +21,7 @@ pub(super) struct Metrics {
     /// Serve Prometheus metrics at this address, under /metrics; port 0 picks a free port. The endpoint has no
     /// authentication or encryption, so use an address that only your monitoring can reach. A connection serves one GET
     /// or HEAD request, and is closed after 10 idle seconds.
-    #[arg(long = "metrics", value_name = "ADDRESS")]
+    #[arg(long = "metrics", value_name = "ADDRESS", help_heading = "Output")]
     address: Option<String>,
 }
 

@@ -57,14 +57,17 @@ struct Certificates {
     /// Root certificates, one of which signed each node's certificate (PEM). The file may hold several roots, and text
     /// outside them is ignored. It is read when the node starts.
     #[arg(long, value_name = "FILE", requires_all = ["cert", "key"])]
+    #[arg(help_heading = "Authentication", hide_short_help = true)]
     ca: Option<PathBuf>,
 
     /// This node's certificate (PEM).
     #[arg(long, value_name = "FILE", requires_all = ["ca", "key"])]
+    #[arg(help_heading = "Authentication", hide_short_help = true)]
     cert: Option<PathBuf>,
 
     /// Private key of this node's certificate (PEM).
     #[arg(long, value_name = "FILE", requires_all = ["ca", "cert"])]
+    #[arg(help_heading = "Authentication", hide_short_help = true)]
     key: Option<PathBuf>,
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct Verify {
     path: PathBuf,
 
     /// Output format. `json` prints one `concord.verify/1` document.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     format: Format,
 }
 

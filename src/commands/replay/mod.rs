@@ -76,7 +76,7 @@ pub(super) struct Replay {
     /// Compare with upstream's behaviour, known defects included.
     ///
     /// Affects only `counter`, `stats` and `broadcast`, and not the traces of concord's own nodes.
-    #[arg(long)]
+    #[arg(long, help_heading = "What to check")]
     upstream: bool,
 
     #[command(flatten)]
@@ -86,7 +86,7 @@ pub(super) struct Replay {
     ///
     /// Stops at the first step that diverges or is unusable, at the end of standard input or a pipe, or on Ctrl-C. The
     /// exit code reflects the steps written so far.
-    #[arg(long)]
+    #[arg(long, help_heading = "Input")]
     follow: bool,
 
     /// Also check the traces against each other, one per node of a `causal` group.
@@ -94,11 +94,11 @@ pub(super) struct Replay {
     /// Equal clocks must imply equal sets, every received operation must have been submitted, and some interleaving
     /// must respect all messages. The overall verdict comes last (`concord.together/1` in JSON) and determines the exit
     /// code. The traces are held in memory, and some nodes may be omitted.
-    #[arg(long, conflicts_with = "follow")]
+    #[arg(long, conflicts_with = "follow", help_heading = "Input")]
     together: bool,
 
     /// Output format; `json` prints one `concord.replay/1` document per file, one per line.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
     format: Format,
 }
 

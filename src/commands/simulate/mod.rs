@@ -78,7 +78,7 @@ struct Replicas {
     replicas: Vec<usize>,
 
     /// Number of client writes (the default depends on the system). N is at most 10,000.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     operations: Option<u64>,
 
     /// Percentage of packets that are lost.
@@ -88,6 +88,7 @@ struct Replicas {
         default_value_t = 1.0,
         allow_negative_numbers = true
     )]
+    #[arg(hide_short_help = true)]
     loss: f64,
 
     /// Percentage of replicas that crash and restart. Each of them crashes once.
@@ -97,14 +98,15 @@ struct Replicas {
         default_value_t = 10.0,
         allow_negative_numbers = true
     )]
+    #[arg(hide_short_help = true)]
     churn: f64,
 
     /// Number of times that the network splits in half. The halves are random, and N is at most 100.
-    #[arg(long, value_name = "N", default_value_t = 2)]
+    #[arg(long, value_name = "N", default_value_t = 2, hide_short_help = true)]
     partitions: u64,
 
     /// Also plot the results to this SVG file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
     plot: Option<PathBuf>,
 }
 

@@ -101,11 +101,13 @@ pub(crate) struct NodeArguments {
     /// `commit` with `on-demand`.
     #[arg(long, value_name = "WHEN", default_value = "each")]
     #[arg(value_parser = parse_durability)]
+    #[arg(help_heading = "Storage")]
     durability: Durability,
 
     /// Maximum memory for keys and pages of the store [default: 256MiB]. Allow 165 bytes for each key, and more for
     /// keys longer than about 30 bytes. Allow 30 bytes more for each peer and direction in which a key is counted.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     cache: Option<usize>,
 
     #[command(flatten)]
@@ -117,12 +119,13 @@ pub(crate) struct NodeArguments {
     /// Reuse the store's generation (its writer id) if that is provably safe, so that restarts add no entries. This
     /// needs the one-time ticket that a graceful shutdown leaves in /dev/shm, which must be a memory file system that
     /// does not hold the store. After a crash, a reboot or a restore, the node begins a new generation.
-    #[arg(long)]
+    #[arg(long, help_heading = "Storage", hide_short_help = true)]
     resume: bool,
 
     /// Write a trace to this file, for `concord replay counter`. The trace continues across restarts, so back it up and
     /// restore it with the store.
     #[arg(long, value_name = "FILE")]
+    #[arg(help_heading = "Output", hide_short_help = true)]
     trace: Option<PathBuf>,
 
     #[command(flatten)]

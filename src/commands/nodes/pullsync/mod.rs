@@ -93,26 +93,31 @@ pub(crate) struct NodeArguments {
     /// Do not pull chunks in bins below this depth. Bin 0 has about half of all chunks.
     #[arg(long, value_name = "DEPTH", default_value_t = 0)]
     #[arg(value_parser = clap::value_parser!(u8).range(..i64::from(BINS)))]
+    #[arg(hide_short_help = true)]
     depth: u8,
 
     /// Accept stamps of this batch: 64 hex digits. Nodes without this option share a default batch. That batch is 64
     /// zeros. May be repeated.
     #[arg(long = "batch", value_name = "HEX", value_parser = parse_hash)]
+    #[arg(hide_short_help = true)]
     batches: Vec<[u8; 32]>,
 
     /// Size of the store's page cache (default: 64MiB).
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     cache: Option<usize>,
 
     /// Timeout for reading or writing one message, after which the exchange is aborted. The default is 30 seconds. It
     /// ends no wait while other chunks arrive on the same connection.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     deadline: Option<Duration>,
 
     /// Timeout for the offer of a live exchange (default: none). Without it, a request for new chunks occupies its
     /// server until a chunk arrives, or until the puller cancels it or disconnects. It ends no wait while other chunks
     /// arrive on the same connection.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     live_deadline: Option<Duration>,
 
     /// Allow other addresses than loopback without certificates. Anyone who reaches the node can then read and write

@@ -38,6 +38,7 @@ pub(super) struct Resp {
     // The default leaves room for peers within the usual limit of 1,024 open files.
     #[arg(long, value_name = "N", default_value_t = 900, requires = "resp")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(help_heading = "Limits", hide_short_help = true)]
     max_clients: u32,
 }
 
