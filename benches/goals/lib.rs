@@ -1,7 +1,6 @@
-//! Performance goals, each a ratio against a baseline. Benches record them, and `concord report` writes their median
+//! Performance goals, each a ratio against a baseline. Benches record them, and `concord-reports` writes their median
 //! ratios into `benchmarks.md`.
 
-#[doc(hidden)]
 pub mod criterion_home;
 
 use std::fmt;
@@ -201,7 +200,6 @@ pub fn directory() -> PathBuf {
 }
 
 /// Returns the directory of the goals for a given criterion directory.
-#[doc(hidden)]
 pub fn beside(criterion: &Path) -> PathBuf {
     criterion.with_file_name("goals")
 }

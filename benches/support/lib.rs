@@ -48,13 +48,13 @@ impl fmt::Display for Measured {
 pub struct Goals(Vec<Goal>);
 
 /// Changes to the workspace root. Cargo starts a bench in its package, but a relative `CRITERION_HOME` or
-/// `CARGO_TARGET_DIR` must name the same directory here as in `concord report`.
+/// `CARGO_TARGET_DIR` must name the same directory here as in `concord-reports`.
 pub fn enter_workspace() {
     env::set_current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
         .expect("the workspace exists");
 }
 
-/// Runs `measure`, which records each goal once, [`RUNS`] times, and saves the results of `bench` for `concord report`.
+/// Runs `measure`, which records each goal once, [`RUNS`] times, and saves the results of `bench` for `concord-reports`.
 ///
 /// Does nothing unless this run [measures the goals](measures_goals).
 pub fn measure(bench: &str, measure: impl Fn(&mut Goals)) {

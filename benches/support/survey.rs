@@ -32,7 +32,7 @@ struct Row {
 /// Runs `measure`, which records each row once, [`RUNS`] times, and prints the table.
 ///
 /// The arguments select the rows whose name, after that of the bench, contains all of them. Without any, or with `goals`,
-/// the results are saved under the goal `id` for `concord report`. With an option of criterion, nothing runs.
+/// the results are saved under the goal `id` for `concord-reports`. With an option of criterion, nothing runs.
 pub fn run(bench: &'static str, id: &str, measure: impl Fn(&mut Survey)) {
     let mut filters = arguments();
     if !is_bench() || filters.iter().any(|filter| filter.starts_with('-')) {

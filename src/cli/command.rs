@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::{Args, Command};
 use concord_checker::registry::Named;
 
@@ -49,20 +49,6 @@ impl Simulate {
     }
 }
 
-/// Write an HTML page with properties, variants and counterexamples.
-#[derive(Args)]
-struct Report {
-    #[command(flatten)]
-    page: Page,
-}
-
-impl Report {
-    fn run(self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        let written = self.page.write(registry, console)?;
-        written.context("name the file of the page: --html FILE")
-    }
-}
-
 /// Runs a command line for these models, as the whole of a program's `main`. Its subcommands are `list`, `check`,
 /// `resume`, `simulate`, `validate`, `history`, `cases`, `rerun`, `explore`, `graph` and `report`.
 ///
@@ -102,7 +88,7 @@ fn program(models: Vec<Named>) -> Program {
     Program::new(root, Registry::of_models(models))
         .with(Subcommand::new("check", Check::run))
         .with(Subcommand::new("simulate", Simulate::run))
-        .with(Subcommand::new("report", Report::run))
+        .with(Subcommand::new("report", Page::run))
         .edit(|parser| edit_help(parser, &without_built_in_systems))
 }
 

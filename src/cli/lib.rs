@@ -21,6 +21,7 @@ mod inputs;
 mod list;
 pub mod options;
 mod page;
+pub mod plot;
 pub mod program;
 pub mod registry;
 pub mod report;

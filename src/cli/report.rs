@@ -16,25 +16,30 @@ use crate::page::{self, ModelView};
 use crate::registry::{Registry, Selected, Which, open};
 use crate::{Console, exit, files};
 
-/// The options of `report --html`.
+const EXAMPLES: &str = "\
+Examples:
+  concord report --html page.html
+  concord report --html page.html counter/relay";
+
+/// Write an HTML page with properties, variants and counterexamples.
 #[derive(Args)]
+#[command(after_help = EXAMPLES)]
 pub struct Page {
-    /// Systems, models, variants or patterns to include with --html. Defaults to all.
-    #[arg(value_name = "NAME", requires = "html")]
+    /// Systems, models, variants or patterns to include. Defaults to all.
+    #[arg(value_name = "NAME")]
     names: Vec<String>,
 
-    /// Write an HTML page with verdicts and counterexamples to FILE instead of the other reports. It is the page of
-    /// `explore` as one self-contained file, without manual steps.
+    /// Write the page to FILE. It is the page of `explore` as one self-contained file, without manual steps.
     #[arg(long, value_name = "FILE", help_heading = "Output")]
-    html: Option<PathBuf>,
+    html: PathBuf,
 }
 
 impl Page {
-    /// Checks the selected models, writes the page and returns the exit code. Returns `None` without `--html`.
-    pub fn write(&self, registry: &Registry, console: &mut Console<'_>) -> Result<Option<u8>> {
-        let Some(file) = &self.html else {
-            return Ok(None);
-        };
+    /// Checks the selected models, writes the page and returns the exit code.
+    pub fn run(self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        // The page gives state spaces and shortest counterexamples, which a sample does not have.
+        let registry = &registry.with_sampled(|_| None);
+        let file = &self.html;
         let mut selected = registry.select(&self.names, Which::All)?;
         open(&mut selected, OpenCheck::default());
         files::create(file)?;
@@ -68,16 +73,16 @@ impl Page {
                     .with_context(|| format!("cannot remove {}", file.display()))?;
             }
             console.error("interrupted; no page was written");
-            return Ok(Some(exit::INTERRUPTED));
+            return Ok(exit::INTERRUPTED);
         }
         files::write(file, &page::report(&registry.program, &shown))?;
         console.print(format_args!("{}\n", file.display()))?;
-        Ok(Some(worst))
+        Ok(worst)
     }
 }
 
 /// Checks `selected` within quick bounds and passes on each outcome. Returns `false` if interrupted.
-pub fn check_quick<'a>(
+fn check_quick<'a>(
     selected: &'a [Selected],
     console: &mut Console<'_>,
     each: &mut OnOutcome<'_, 'a, (Outcome, Option<Assurance>), ()>,

@@ -11,11 +11,7 @@ mod light;
 #[cfg(feature = "nodes")]
 mod nodes;
 #[cfg(feature = "systems")]
-mod plot;
-#[cfg(feature = "systems")]
 mod replay;
-#[cfg(feature = "systems")]
-mod report;
 #[cfg(feature = "systems")]
 mod simulate;
 
@@ -70,9 +66,7 @@ fn program(systems: &'static [System]) -> Program {
         let replay = Subcommand::new("replay", |replay: replay::Replay, registry, console| {
             replay.run(registry, console)
         });
-        let report = Subcommand::new("report", |report: report::Report, registry, console| {
-            report.run(registry, console)
-        });
+        let report = Subcommand::new("report", concord_cli::report::Page::run);
         program = program.with_after("simulate", replay).with(report);
     }
     #[cfg(not(feature = "systems"))]

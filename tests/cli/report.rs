@@ -1,44 +1,32 @@
-//! `concord report`: writing the reports, and detecting changes with `--check`.
+//! The stored reports on models: writing them, and detecting changes.
 
 use std::fs;
-use std::path::Path;
-use std::sync::Arc;
 
-use concord_checker::registry::System;
+use concord_checker::registry::{Budget, System};
+use concord_reports::Reports;
+use concord_search::limits::Limits;
 use serde_json::Value;
 use tempfile::tempdir;
 
-use crate::support::{Ran, run};
 use crate::toy;
 
-fn report(systems: &'static [System], out: &Path, options: &str) -> Ran {
-    let none = out.join("no-criterion").display().to_string();
-    let arguments = format!(
-        "report --out {} --criterion {none} {options}",
-        out.display()
-    );
-    run(systems, &arguments, &Arc::default())
+fn reports(systems: &[System]) -> Reports {
+    Reports::new(systems, |subject, variant| {
+        subject.check(variant, Budget::Quick, &Limits::default(), &())
+    })
 }
 
 #[test]
 fn reports_are_written_and_then_checked() {
     let directory = tempdir().unwrap();
     let out = directory.path().join("reports");
-    let missing = report(toy::PASSING, &out, "--check");
-    assert_eq!(missing.code, 1);
-    assert!(
-        missing.output.contains("state-space.json: is missing"),
-        "{missing:?}"
-    );
+    let reports = reports(toy::PASSING);
+    let missing = reports.compare(&out).unwrap_err();
+    assert_eq!(missing.to_string(), "state-space.json: is missing");
     assert!(!out.exists());
 
-    let written = report(toy::PASSING, &out, "");
-    assert_eq!(written.code, 0, "{written:?}");
-    assert!(
-        written.errors.contains("benchmarks.md stays as it is"),
-        "{written:?}"
-    );
-    assert_eq!(report(toy::PASSING, &out, "--check").code, 0);
+    reports.write(&out).unwrap();
+    reports.compare(&out).unwrap();
 
     let text = fs::read_to_string(out.join("state-space.json")).unwrap();
     let spaces: Value = serde_json::from_str(&text).unwrap();
@@ -48,39 +36,30 @@ fn reports_are_written_and_then_checked() {
 }
 
 #[test]
-fn report_check_shows_the_first_difference() {
+fn comparison_shows_the_first_difference() {
     let directory = tempdir().unwrap();
     let out = directory.path();
-    report(toy::PASSING, out, "");
-    let ran = report(toy::CHANGED, out, "--check");
-    assert_eq!(ran.code, 1);
+    reports(toy::PASSING).write(out).unwrap();
+    let changed = reports(toy::CHANGED);
+    let error = changed.compare(out).unwrap_err().to_string();
     let difference = "[models][tank/guarded][bounds][capacity] is stored as 3, this build gives 4";
-    assert!(ran.output.contains(difference), "{ran:?}");
+    assert!(error.contains(difference), "{error}");
 
-    report(toy::CHANGED, out, "");
+    changed.write(out).unwrap();
     let file = out.join("faults.md");
     let text = fs::read_to_string(&file).unwrap();
     fs::write(&file, text.replace("can be filled", "cannot be filled")).unwrap();
-    let ran = report(toy::CHANGED, out, "--check");
-    assert_eq!(ran.code, 1);
-    assert!(ran.output.contains("faults.md: line "), "{ran:?}");
-    assert!(
-        ran.output
-            .contains("this build gives `A full tank can be filled.`"),
-        "{ran:?}"
-    );
+    let error = changed.compare(out).unwrap_err().to_string();
+    assert!(error.starts_with("faults.md: line "), "{error}");
+    let built = "this build gives `A full tank can be filled.`";
+    assert!(error.contains(built), "{error}");
 }
 
 #[test]
-fn uncaught_variant_fails_the_report() {
-    const LEAKY: &[System] = toy::SYSTEMS.split_at(2).0.split_at(1).1;
+fn report_marks_an_uncaught_variant() {
     let directory = tempdir().unwrap();
-    let ran = report(LEAKY, directory.path(), "");
-    assert_eq!(ran.code, 1);
-    assert!(
-        ran.errors.contains("leaky/tank@harmless: ESCAPED"),
-        "{ran:?}"
-    );
+    let leaky = &toy::SYSTEMS[1..2];
+    reports(leaky).write(directory.path()).unwrap();
     let faults = fs::read_to_string(directory.path().join("faults.md")).unwrap();
     assert!(
         faults.contains("**not caught** by `never_overflows`"),

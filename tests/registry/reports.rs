@@ -1,12 +1,14 @@
-//! Runs `concord check` and `concord report --check` on the shared outcomes, so that no model is searched again.
+//! Runs `concord check` and renders `reports/` from the shared outcomes, so that no model is searched again.
 
 use std::ffi::OsString;
-use std::io;
+use std::path::Path;
+use std::{env, io};
 
 use concord::cli::{Console, exit, run};
 use concord::models::SYSTEMS;
 use concord_checker::engine::{Backend, Outcome};
 use concord_checker::registry::{Budget, Claimed, Property, Subject, System, Variant};
+use concord_reports::Reports;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::Rerun;
@@ -14,7 +16,7 @@ use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Observer};
 use concord_search::model::Bounds;
 
-use crate::runs::{check, checked};
+use crate::runs::{check, checked, limits};
 
 /// The built-in systems, with every model wrapped in [`Cached`].
 const CACHED: [System; SYSTEMS.len()] = [
@@ -36,6 +38,16 @@ const fn cached<const INDEX: usize>() -> System {
     }
 }
 
+/// Returns the shared outcome of a run.
+fn outcome(subject: &dyn Subject, variant: Option<&str>, limits: &Limits) -> Outcome {
+    let mut runs = SYSTEMS.iter().flat_map(checked);
+    match runs.find(|run| run.subject.name() == subject.name() && run.variant == variant) {
+        Some(run) => run.outcome.clone(),
+        // Only the full suite shares every run.
+        None => check(subject, variant, limits),
+    }
+}
+
 /// A model whose search returns the outcome from [`checked`].
 struct Cached(Box<dyn Subject>);
 
@@ -49,13 +61,7 @@ impl Subject for Cached {
         _: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
         assert_eq!(budget, Budget::Quick);
-        let mut runs = SYSTEMS.iter().flat_map(checked);
-        let run = runs.find(|run| run.subject.name() == self.name() && run.variant == variant);
-        Ok(match run {
-            Some(run) => run.outcome.clone(),
-            // Only the full suite shares every run.
-            None => check(&*self.0, variant, limits),
-        })
+        Ok(outcome(&*self.0, variant, limits))
     }
 
     fn name(&self) -> &'static str {
@@ -115,9 +121,16 @@ fn check_passes_all_built_in_models() {
     assert_succeeds(&["check"]);
 }
 
+/// With `INSTA_UPDATE=always`, this test writes the reports, as others write their snapshots.
 #[test]
 #[ignore = "long"]
-fn stored_reports_are_up_to_date() {
-    let reports = concat!(env!("CARGO_MANIFEST_DIR"), "/reports");
-    assert_succeeds(&["report", "--check", "--out", reports]);
+fn stored_reports_are_up_to_date() -> anyhow::Result<()> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("reports");
+    let reports = Reports::new(SYSTEMS, |subject, variant| {
+        outcome(subject, variant, &limits(2))
+    });
+    if env::var("INSTA_UPDATE").is_ok_and(|value| value == "always") {
+        reports.write(&folder)?;
+    }
+    reports.compare(&folder)
 }

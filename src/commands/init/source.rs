@@ -201,7 +201,6 @@ fn patches(sources: &Path) -> Result<String> {
         "cli",
         "counter",
         "distributed",
-        "goals",
         "merkle",
         "model-definitions",
         "models",

@@ -3,10 +3,10 @@
 use std::fmt::{self, Display};
 
 use concord_cli::exit;
+use concord_cli::plot::{self, Axis, Diagram, Line};
 use concord_cli::text::{BOLD, GREEN, RED, YELLOW, counted, grouped, seconds};
 use serde::Serialize;
 
-use crate::commands::plot::{self, Axis, Diagram, Line};
 use crate::models::scale::{DEADLINE_MS, Outcome, Scenario, Verdict};
 
 const COLUMNS: [&str; 7] = [

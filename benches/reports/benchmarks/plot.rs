@@ -1,7 +1,8 @@
 //! The chart of cost by data size, with one diagram per system.
 
+use concord_cli::plot::{self, Axis, Diagram, Line};
+
 use super::growth::{Growth, Operation};
-use crate::commands::plot::{self, Axis, Diagram, Line};
 
 const TITLE: &str = "Cost of each operation by data size, relative to the smallest size";
 

@@ -21,7 +21,7 @@ fn write(out: &mut String, systems: &[System], checked: &[CheckedModel]) -> fmt:
     writeln!(
         out,
         "Each variant is a correct model with one seeded bug. This file lists the properties that catch\n\
-         it and the shortest counterexample within quick bounds. `concord report` writes this file."
+         it and the shortest counterexample within quick bounds. `tests/registry/reports.rs` writes this file."
     )?;
     for system in systems {
         let models = checked

@@ -3,8 +3,9 @@
 use std::fmt::{self, Write as _};
 use std::ops::RangeInclusive;
 
-use concord_cli::text::WRITABLE;
 use concord_search::readable::escape;
+
+use crate::text::WRITABLE;
 
 /// The side length of the plot area. All dimensions are in pixels.
 const SIDE: f64 = 210.0;
@@ -27,34 +28,34 @@ text{font:12px system-ui,sans-serif;fill:#1b1b1f}\
 .cost.o2{stroke:#1c7c4a;stroke-dasharray:2 3}\
 .cost.o3{stroke:#613583;stroke-dasharray:9 3 2 3}";
 
-pub(super) struct Diagram {
-    pub(super) title: String,
-    pub(super) x: Axis,
-    pub(super) y: Axis,
+/// One pair of axes with its lines.
+pub struct Diagram {
+    pub title: String,
+    pub x: Axis,
+    pub y: Axis,
     /// The endpoints of a faint reference line.
-    pub(super) guide: Option<[(f64, f64); 2]>,
+    pub guide: Option<[(f64, f64); 2]>,
     /// Whether each point has a dot.
-    pub(super) has_markers: bool,
-    pub(super) lines: Vec<Line>,
+    pub has_markers: bool,
+    pub lines: Vec<Line>,
 }
 
-pub(super) struct Line {
-    pub(super) name: String,
-    pub(super) points: Vec<(f64, f64)>,
+/// A named series of points.
+pub struct Line {
+    pub name: String,
+    pub points: Vec<(f64, f64)>,
 }
 
-pub(super) struct Axis {
+/// A logarithmic axis.
+pub struct Axis {
     /// The exponents of the powers of ten on the axis; at least two.
-    pub(super) decades: RangeInclusive<i32>,
-    pub(super) label: fn(f64) -> String,
+    pub decades: RangeInclusive<i32>,
+    pub label: fn(f64) -> String,
 }
 
 impl Axis {
     /// Returns the shortest axis that covers all positive values.
-    pub(super) fn fitting(
-        values: impl Iterator<Item = f64> + Clone,
-        label: fn(f64) -> String,
-    ) -> Self {
+    pub fn fitting(values: impl Iterator<Item = f64> + Clone, label: fn(f64) -> String) -> Self {
         let logs = values.filter(|value| *value > 0.0).map(f64::log10);
         let lowest = logs
             .clone()
@@ -80,7 +81,8 @@ impl Axis {
     }
 }
 
-pub(super) fn svg(title: &str, diagrams: &[Diagram]) -> String {
+/// Draws the diagrams side by side.
+pub fn svg(title: &str, diagrams: &[Diagram]) -> String {
     let mut svg = String::new();
     draw(title, diagrams, &mut svg).expect(WRITABLE);
     svg
