@@ -1,4 +1,4 @@
-//! Checks the project's architecture rules that the compiler does not enforce.
+//! Checks the project's architecture rules that neither the compiler nor Clippy can enforce.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -142,24 +142,6 @@ fn shells_import_no_concurrency_primitives_directly() {
         }
     }
     assert!(seen > 0, "no shell was read");
-}
-
-/// Deterministic cores use no concurrency primitives.
-#[test]
-fn only_sync_module_uses_concurrency_primitives() {
-    for (path, text) in sources(&root("src/systems")) {
-        if path.ends_with("sync.rs") {
-            continue;
-        }
-        for name in [
-            "std::sync::Mutex",
-            "std::sync::atomic",
-            "std::thread",
-            "loom::",
-        ] {
-            assert!(!text.contains(name), "{}: {name}", path.display());
-        }
-    }
 }
 
 /// Cargo enforces the order of the checker's crates. This test covers the folders of the top one.

@@ -10,6 +10,8 @@
 //! - A value loaded from [`Published`] or [`Cached`] was stored there, stays alive, and makes all earlier writes
 //!   visible.
 
+#![expect(clippy::disallowed_types, reason = "this module wraps the primitives")]
+
 mod numbers;
 
 use std::hint::spin_loop;
