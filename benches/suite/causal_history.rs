@@ -9,7 +9,8 @@ use std::io::{self, Write as _};
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-use concord::history::{Causal, History, Limits, Model, Operation, Outcome};
+use concord::advanced::Limits;
+use concord::history::{Causal, History, Model, Operation, Outcome};
 use serde_json::json;
 use support::cpu::CpuTime;
 

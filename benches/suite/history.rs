@@ -13,7 +13,9 @@ use std::hash::Hash;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use concord::history::{Conformance, History, Limits, Model, Operation, Outcome};
+use concord::advanced::Limits;
+use concord::conformance::Conformance;
+use concord::history::{History, Model, Operation, Outcome};
 use porcupine_rs::CheckResult;
 use serde_json::Value;
 use support::cpu::CpuTime;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use concord_search::disk::folder;
-use concord_trace::internal::Syntax;
+use concord_trace::Syntax;
 
 /// The number of bytes at the start of a file from which its kind is guessed.
 const HEAD: u64 = 4096;

@@ -8,13 +8,13 @@ use std::time::Duration;
 use bytesize::ByteSize;
 use clap::{Args, ValueEnum};
 use concord_checker::registry::{Budget, Subject};
-use concord_logs::conformance::records::check_room;
 use concord_search::counterexample::explanation::Explanation;
 use concord_search::counterexample::text::States;
 use concord_search::limits::Limits;
+use concord_search::memory::check_room;
 use concord_search::proof::Method;
 use concord_search::readable::{Selection, visible};
-use concord_trace::internal::set_room_check;
+use concord_trace::set_room_check;
 use serde::{Deserialize, Serialize};
 use wildmatch::WildMatch;
 

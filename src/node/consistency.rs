@@ -3,9 +3,8 @@
 use std::fmt::{self, Display};
 use std::slice;
 
-use concord_logs::history::{
-    Causal, Eventual, History, Limits, Model, Operation, Outcome, Violation,
-};
+use concord_logs::history::{Causal, Eventual, History, Model, Operation, Outcome, Violation};
+use concord_search::limits::Limits;
 use concord_search::omission::Omission;
 use serde_json::{Value, json};
 

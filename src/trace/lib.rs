@@ -17,16 +17,6 @@ mod number;
 mod syntax;
 mod text;
 
-/// Building blocks for the log readers of `concord-checker`. Not part of the stable API.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::line::{MAX_DEPTH, TextLine, TextLines, kind};
-    pub use crate::lines::MIN_HOLE;
-    pub use crate::memory::{Footprint, set_room_check};
-    pub use crate::syntax::Syntax;
-    pub use crate::text::decode;
-}
-
 use std::fmt;
 use std::io::{self, BufRead, Seek, SeekFrom};
 
@@ -35,10 +25,12 @@ use serde_json::{Value, json};
 
 pub use args::{Args, Exact, Integer, excerpt};
 pub use defects::{Defect, Injection, Reference, References};
-pub use line::JsonLines;
-pub use lines::LONGEST_LINE;
+pub use line::{JsonLines, MAX_DEPTH, TextLine, TextLines, kind};
+pub use lines::{LONGEST_LINE, MIN_HOLE};
 pub use live::Live;
-pub use text::read_text;
+pub use memory::{Footprint, set_room_check};
+pub use syntax::Syntax;
+pub use text::{decode, read_text};
 
 /// A parser for one system's traces. It validates the configuration and the steps, and converts them to typed values.
 pub trait Vocabulary: Sized {
@@ -78,7 +70,6 @@ pub trait Interpreter {
     }
 
     /// Receives the line number of the step that is performed next.
-    #[doc(hidden)]
     fn set_line(&mut self, _line: u64) {}
 }
 

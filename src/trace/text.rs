@@ -66,7 +66,7 @@ fn refusal(start: &[u8]) -> Option<&'static str> {
         [b'B', b'Z', b'h', ..] => "packed with bzip2: unpack it, or pack it with gzip",
         [0x1f, 0x8b, ..] => "packed with gzip twice: unpack it once",
         b"\xff\xfe\0\0" | b"\0\0\xfe\xff" => "text in UTF-32: save it as UTF-8",
-        [1..=127, 0, 1.., 0] | [0, 1..=127, 0, 1..] => {
+        [1..=127, 0, 1..=255, 0] | [0, 1..=127, 0, 1..=255] => {
             "text in UTF-16 without a byte-order mark: save it as UTF-8"
         }
         _ => return None,

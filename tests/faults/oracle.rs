@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::repeat_n;
 use std::process::ExitStatus;
 
-use concord::history::{Eventual, History, Limits, Model, Operation, Outcome};
+use concord::advanced::Limits;
+use concord::history::{Eventual, History, Model, Operation, Outcome};
 use serde_json::Value;
 
 /// Writes are numbered from 0 in the order in which they are sent.

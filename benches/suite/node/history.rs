@@ -4,7 +4,8 @@ use std::fmt::Write as _;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use concord::history::{Eventual, History, Limits, Model};
+use concord::advanced::Limits;
+use concord::history::{Eventual, History, Model};
 use concord_goals::Bound::AtMost;
 use serde_json::{Value, json};
 

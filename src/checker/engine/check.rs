@@ -32,7 +32,9 @@ use super::run::Search;
 use super::simulation::Walks;
 use crate::cluster::{Cluster, Protocol};
 #[cfg(feature = "logs")]
-use concord_logs::conformance::{Log, LogError, LogLine, Specification, Validated};
+use concord_logs::conformance::{
+    Log, LogError, LogLine, Specification, Validated, erased_specification,
+};
 
 /// Checks the safety and liveness properties of any state machine.
 ///
@@ -1029,7 +1031,7 @@ impl<M: Searchable> Check<M> {
     pub fn specification(self) -> Specification {
         let name = self.definition.name.clone();
         let model = Typed::owned(self.model, self.definition);
-        Specification::of(model, &name, None).limits(self.limits)
+        erased_specification(model, &name, None, Default::default()).limits(self.limits)
     }
 
     /// Replays a recorded counterexample on this model, and reports whether it still violates its property.

@@ -308,9 +308,8 @@ impl Subject for Named {
 
     fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {
         let model = self.describe(variant, budget).model;
-        let mut specification = Specification::of(model, self.name, variant);
-        specification.settings = self.settings.clone();
-        Some(specification)
+        let settings = self.settings.clone();
+        Some(erased_specification(model, self.name, variant, settings))
     }
 
     fn search(

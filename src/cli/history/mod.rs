@@ -9,10 +9,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
+use concord_logs::conformance::{Conformance, LogError};
 use concord_logs::history::{
-    Causal, Conformance, Counts, Eventual, History, Limits, LogError, Mapping, Model, Report,
-    parse_value,
+    Causal, Counts, Eventual, History, Mapping, Model, Report, parse_value,
 };
+use concord_search::limits::Limits;
 use concord_search::readable::{cut, visible};
 use serde_json::{Value, json};
 

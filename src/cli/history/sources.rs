@@ -5,7 +5,8 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use concord_logs::history::{History, Limits, Mapping};
+use concord_logs::history::{History, Mapping};
+use concord_search::limits::Limits;
 
 use crate::Console;
 use crate::inputs::{self, Input, Inputs};

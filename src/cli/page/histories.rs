@@ -1,6 +1,7 @@
 //! The page of `concord history`: a verdict and a timeline for each history.
 
-use concord_logs::history::{Conformance, History, Report};
+use concord_logs::conformance::Conformance;
+use concord_logs::history::{History, Report};
 use maud::{Markup, html};
 
 use super::page;

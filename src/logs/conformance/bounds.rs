@@ -220,7 +220,6 @@ impl Trials<'_> {
 impl Validated {
     /// Makes a refusal inconclusive if the model explains more lines with larger bounds. `raise` returns the model with
     /// the given bounds changed, if it accepts them.
-    #[doc(hidden)]
     pub fn reconsider(
         &mut self,
         log: &Log,

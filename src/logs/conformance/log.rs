@@ -48,8 +48,7 @@ pub struct LogError {
 
 impl LogError {
     /// Creates an error from its location and its reason.
-    #[doc(hidden)]
-    pub fn new(place: impl Display, why: impl Display) -> Self {
+    pub(crate) fn new(place: impl Display, why: impl Display) -> Self {
         LogError {
             place: place.to_string(),
             why: why.to_string(),
@@ -161,8 +160,8 @@ impl Log {
         self
     }
 
-    /// Skips the breadth-first search, so that tests reach the depth-first search with short logs.
-    #[doc(hidden)]
+    /// Searches depth first from the start, and stops at the first path that explains the log. By default, this follows
+    /// only a breadth-first search that takes too long.
     #[must_use]
     pub fn depth_first(mut self) -> Self {
         self.max_visits = Some(0);

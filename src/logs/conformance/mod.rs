@@ -18,21 +18,17 @@ mod number;
 mod order;
 mod partition;
 mod paths;
-#[doc(hidden)]
-pub mod pattern;
+pub(crate) mod pattern;
 mod read;
-#[doc(hidden)]
 pub mod records;
 mod refusal;
 mod search;
 mod space;
 mod spelling;
 mod stepper;
-#[doc(hidden)]
-pub mod time;
+pub(crate) mod time;
 mod validated;
-#[doc(hidden)]
-pub mod value;
+pub(crate) mod value;
 mod variant;
 
 pub use cases::{Cases, Cover};
@@ -40,16 +36,10 @@ pub use concord_search::model::logged::LogLine;
 pub use coverage::{Coverage, Share};
 pub use log::{Log, LogError, Place};
 pub use mapping::{CounterOutput, Mapping};
-#[doc(hidden)]
-pub use mapping::{HistoryRules, OrderedKey, ScannedRange, Translation};
-#[doc(hidden)]
+pub(crate) use mapping::{HistoryRules, OrderedKey, ScannedRange, Translation};
 pub use model::logged_state;
-#[doc(hidden)]
-pub use refusal::is_explained;
-pub use refusal::{Allowed, Refusal};
-#[doc(hidden)]
-pub use validated::reached;
-pub use validated::{Conformance, Validated};
+pub use refusal::{Allowed, Refusal, is_explained};
+pub use validated::{Conformance, Validated, reached};
 
 use std::sync::Arc;
 
@@ -68,8 +58,20 @@ pub struct Specification {
     /// The maximum number of states that one search may expand.
     max_visits: usize,
     /// The settings, such as bounds, with which the registry configured the model.
-    #[doc(hidden)]
-    pub settings: Settings,
+    settings: Settings,
+}
+
+/// Creates the specification of a type-erased model, which `settings` have configured.
+pub fn erased_specification(
+    model: Arc<dyn DynModel>,
+    name: &str,
+    variant: Option<&str>,
+    settings: Settings,
+) -> Specification {
+    Specification {
+        settings,
+        ..Specification::of(model, name, variant)
+    }
 }
 
 impl Specification {
@@ -83,9 +85,7 @@ impl Specification {
         Self::of(Typed::owned(model, Definition::declared()), name, variant)
     }
 
-    /// Creates a specification from a type-erased model.
-    #[doc(hidden)]
-    pub fn of(model: Arc<dyn DynModel>, name: &str, variant: Option<&str>) -> Self {
+    fn of(model: Arc<dyn DynModel>, name: &str, variant: Option<&str>) -> Self {
         Specification {
             model: Description::new(
                 model,

@@ -102,7 +102,6 @@ pub(super) fn view(model: &Description<'_>, state: &State) -> View {
 }
 
 /// Returns the JSON value that log lines are compared with, with its sets and maps tagged if they are known.
-#[doc(hidden)]
 pub fn logged_state(model: &Description<'_>, state: &State) -> Value {
     match vocabulary(model) {
         Some(_) => view(model, state).value,

@@ -380,7 +380,7 @@ fn is_float_of(pattern: &Value, value: &Value) -> bool {
 }
 
 /// Returns the elements of a list, a tuple or a set.
-pub fn elements(value: &Value) -> Option<&[Value]> {
+pub(crate) fn elements(value: &Value) -> Option<&[Value]> {
     match (value, tag(value)) {
         (Value::Array(elements), _) | (_, Some((SET | TUPLE, Value::Array(elements)))) => {
             Some(elements)

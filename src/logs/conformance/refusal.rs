@@ -82,7 +82,6 @@ struct Unexplained {
 }
 
 /// Returns whether a previously refused line can now be explained from this state.
-#[doc(hidden)]
 pub fn is_explained(model: &Description<'_>, state: &State, unexplained: &Value) -> bool {
     Unexplained::deserialize(unexplained).is_ok_and(|Unexplained { line, hidden }| {
         let limits = Limits::default();

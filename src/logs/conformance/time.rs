@@ -12,7 +12,7 @@ const NANOSECONDS: i128 = 1_000_000_000;
 
 /// The notation of a time. Times of different scales are not comparable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Scale {
+pub(crate) enum Scale {
     /// A number, in the logger's own unit.
     Number,
     /// A date with an offset from UTC, in nanoseconds since 1970.
@@ -23,8 +23,8 @@ pub enum Scale {
 
 /// An exact time. Within one [`Scale`], the order is that of the instants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Time {
-    pub scale: Scale,
+pub(crate) struct Time {
+    pub(crate) scale: Scale,
     /// The time, rounded down.
     pub(crate) whole: i128,
     /// The remainder, in units of 10^-[`PLACES`].
@@ -33,7 +33,7 @@ pub struct Time {
 
 impl Time {
     /// Returns the time for display. It may be rounded.
-    pub fn to_number(self) -> Option<Number> {
+    pub(crate) fn to_number(self) -> Option<Number> {
         let exact = Number::from_i128(self.whole).filter(|_| self.fraction == 0);
         let rounded = || format!("{}", self.whole as f64 + self.fraction as f64 / ONE as f64);
         exact.or_else(|| rounded().parse().ok())
@@ -43,7 +43,7 @@ impl Time {
 /// Parses a number, a quoted number, or a date with a time of day: RFC 3339, ISO 8601, EDN's `#inst`, or the default
 /// formats of Go, Java and Python. Returns `None` for any other value, and for more than 38 digits on either side of
 /// the point.
-pub fn parse(value: &Value) -> Option<Time> {
+pub(crate) fn parse(value: &Value) -> Option<Time> {
     match (value, tag(value)) {
         (Value::Number(number), _) => match number.as_i128() {
             Some(whole) => Some(Time {

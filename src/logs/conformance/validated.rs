@@ -33,7 +33,6 @@ pub enum Conformance {
 
 impl Conformance {
     /// Returns the word for this verdict in reports.
-    #[doc(hidden)]
     pub fn name(self) -> &'static str {
         match self {
             Conformance::Conforms => "conforms",
@@ -331,7 +330,6 @@ impl Display for Validated {
 }
 
 /// Returns the message that says which limit ended a check.
-#[doc(hidden)]
 pub fn reached(limit: Stop) -> &'static str {
     match limit {
         Stop::States => "the maximum number of states was reached",

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use concord_search::readable::cut;
-use concord_trace::internal::MAX_DEPTH;
+use concord_trace::MAX_DEPTH;
 use serde_json::map::Entry;
 use serde_json::{Map, Value};
 
@@ -160,7 +160,7 @@ pub(super) fn canonical(value: &Value) -> Value {
 
 /// Rewrites a value so that values of equal meaning are `==`. Sets and `#map`s are sorted, a `#map` of strings becomes
 /// an object, a `#tup` becomes a list, and each number takes its one form.
-pub fn canonicalize(value: &mut Value) {
+pub(crate) fn canonicalize(value: &mut Value) {
     match value {
         Value::Array(parts) => return parts.iter_mut().for_each(canonicalize),
         Value::Object(fields) => {

@@ -6,7 +6,9 @@
 //!
 //! ```
 //! # use concord_checker as concord;
-//! use concord::history::{Conformance, History, Limits, Model, Operation};
+//! use concord::advanced::Limits;
+//! use concord::conformance::Conformance;
+//! use concord::history::{History, Model, Operation};
 //!
 //! let history = History::from_iter([
 //!     Operation::new("a", "write", 1).during(0, 10).ok(()),
@@ -15,7 +17,7 @@
 //! ]);
 //! let report = history.check(Model::Register, &Limits::default())?;
 //! assert_eq!(report.verdict, Conformance::Refused);
-//! # Ok::<(), concord::history::LogError>(())
+//! # Ok::<(), concord::conformance::LogError>(())
 //! ```
 
 mod convergence;
@@ -38,23 +40,20 @@ mod visibility;
 pub use convergence::Convergence;
 pub use eventual::Eventual;
 pub use operation::{Event, Operation, Outcome};
-pub use read::Mapping;
-#[doc(hidden)]
-pub use read::parse_value;
+pub use read::{Mapping, parse_value};
 pub use report::{Counts, Link, Relation, Report, Violation};
 pub use sequential::{Effect, Sequential};
 pub use visibility::Causal;
 
-use crate::conformance::value::canonicalize;
-
-pub use crate::conformance::{Conformance, CounterOutput, LogError};
-pub use concord_search::limits::{Limits, Stop};
-
 use std::fmt::{self, Display};
 
+use concord_search::limits::{Limits, Stop};
 use concord_search::omission::Omission;
 use concord_search::readable::visible;
 use serde_json::Value;
+
+use crate::conformance::value::canonicalize;
+use crate::conformance::{Conformance, CounterOutput, LogError};
 
 /// Stores the operations that clients performed in one run of a system, and checks their consistency.
 ///
@@ -68,7 +67,9 @@ use serde_json::Value;
 ///
 /// ```
 /// # use concord_checker as concord;
-/// use concord::history::{Conformance, History, Limits, Model, Operation, Outcome};
+/// use concord::advanced::Limits;
+/// use concord::conformance::Conformance;
+/// use concord::history::{History, Model, Operation, Outcome};
 ///
 /// let mut history = History::new();
 /// history.set_initial(0);
@@ -79,7 +80,7 @@ use serde_json::Value;
 ///
 /// let report = history.check(Model::Register, &Limits::default())?;
 /// assert_eq!(report.verdict, Conformance::Refused);
-/// # Ok::<(), concord::history::LogError>(())
+/// # Ok::<(), concord::conformance::LogError>(())
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct History {

@@ -15,7 +15,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use concord_logs::conformance::{Conformance, CounterOutput, LogError};
 use concord_logs::history::*;
+use concord_search::limits::{Limits, Stop};
 use fuzzer::{sized, soak};
 use serde_json::{Value, json};
 

@@ -35,9 +35,8 @@ pub enum CounterOutput {
 }
 
 /// A mapping file for a history.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
-pub struct HistoryRules {
+pub(crate) struct HistoryRules {
     /// Each rule includes the common `fields`. The last rule has only those, for the records that match no other.
     rules: Rules,
     /// The paths of the fields that each rule substitutes.
@@ -45,23 +44,22 @@ pub struct HistoryRules {
 }
 
 /// The fields that a rule gives to a record.
-#[doc(hidden)]
-pub struct Translation<'a> {
-    pub fields: Map<String, Value>,
+pub(crate) struct Translation<'a> {
+    pub(crate) fields: Map<String, Value>,
     /// The paths of the record's own fields that the rule has substituted.
-    pub substituted: &'a [String],
+    pub(crate) substituted: &'a [String],
     /// The range of a scan, if this is the first of its reads.
-    pub range: Option<ScannedRange>,
+    pub(crate) range: Option<ScannedRange>,
 }
 
 impl HistoryRules {
     /// Reads a mapping file.
-    pub fn open(file: &Path) -> Result<Self, LogError> {
+    pub(crate) fn open(file: &Path) -> Result<Self, LogError> {
         Self::parse(&read_file(file)?, &file.to_string_lossy())
     }
 
     /// Parses a mapping. `name` identifies it in error messages.
-    pub fn parse(text: &str, name: &str) -> Result<Self, LogError> {
+    pub(crate) fn parse(text: &str, name: &str) -> Result<Self, LogError> {
         let mut rules = Rules::parse(text, name, check)?;
         if rules.clock.is_some() || !rules.hidden.kinds.is_empty() {
             let why = "`clock` and `hidden` are for `concord validate`, not for a history";
@@ -106,29 +104,29 @@ impl HistoryRules {
     }
 
     /// Returns the format of the history's files.
-    pub fn format(&self) -> &Format {
+    pub(crate) fn format(&self) -> &Format {
         &self.rules.reader
     }
 
     /// Returns the meaning of the results of a counter's updates.
-    pub fn counter_output(&self) -> CounterOutput {
+    pub(crate) fn counter_output(&self) -> CounterOutput {
         self.rules.counter_output.unwrap_or_default()
     }
 
     /// Returns whether the mapping mentions a field of this name.
-    pub fn mentions(&self, name: &str) -> bool {
+    pub(crate) fn mentions(&self, name: &str) -> bool {
         self.rules.names.contains(name)
     }
 
     /// Returns whether the mapping ignores this text, which is no record.
-    pub fn ignores(&self, text: &str) -> bool {
+    pub(crate) fn ignores(&self, text: &str) -> bool {
         self.rules.ignores(text)
     }
 
     /// Translates a record to one or more operations or events. `None` stands for one that is ignored.
     ///
     /// `is_found` records for each optional field that a rule has looked up whether any record had it.
-    pub fn translate(
+    pub(crate) fn translate(
         &self,
         record: &mut Value,
         is_found: &mut BTreeMap<String, bool>,

@@ -15,8 +15,9 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use toml::Spanned;
 
-pub use self::history::{CounterOutput, HistoryRules, Translation};
-pub use self::scan::{OrderedKey, ScannedRange};
+pub use self::history::CounterOutput;
+pub(crate) use self::history::{HistoryRules, Translation};
+pub(crate) use self::scan::{OrderedKey, ScannedRange};
 use super::LogError;
 use super::event::{Event, FIELDS, Hidden, check_form, check_readable, check_spelling, is_ordered};
 use super::pattern::{child, is_record, matches, text};

@@ -9,16 +9,15 @@ const REQUIRED: [&str; 4] = ["start", "entries", "key", "value"];
 const OPTIONAL: [&str; 2] = ["end", "limit"];
 
 /// A key of a type that has an order. Strings are ordered by their bytes.
-#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum OrderedKey {
+pub(crate) enum OrderedKey {
     Integer(i128),
     Text(String),
 }
 
 impl OrderedKey {
     /// Converts a string or an integer, and returns `None` for any other value.
-    pub fn of(key: &Value) -> Option<Self> {
+    pub(crate) fn of(key: &Value) -> Option<Self> {
         match key {
             Value::String(text) => Some(Self::Text(text.clone())),
             _ => key.as_number()?.as_i128().map(Self::Integer),
@@ -31,13 +30,12 @@ impl OrderedKey {
 }
 
 /// The keys of which a scan shows whether they exist.
-#[doc(hidden)]
-pub struct ScannedRange {
-    pub start: OrderedKey,
+pub(crate) struct ScannedRange {
+    pub(crate) start: OrderedKey,
     /// The exclusive upper bound, if there is one.
-    pub end: Option<OrderedKey>,
+    pub(crate) end: Option<OrderedKey>,
     /// The keys for which the scan has a read, in ascending order. The other keys of the range are absent.
-    pub keys: Vec<OrderedKey>,
+    pub(crate) keys: Vec<OrderedKey>,
 }
 
 fn invalid(name: &str, found: &Value, expected: &str) -> String {

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use concord_trace::internal::MAX_DEPTH;
+use concord_trace::MAX_DEPTH;
 use serde_json::{Map, Value};
 
 use super::super::time::{self, Scale};

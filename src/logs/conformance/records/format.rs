@@ -3,7 +3,7 @@
 use std::io::BufRead;
 
 use concord_search::readable::cut;
-use concord_trace::internal::Syntax;
+use concord_trace::Syntax;
 
 use super::edn::Purpose;
 use super::input::Input;

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, ErrorKind, Read};
 
-use concord_trace::internal::MIN_HOLE;
+use concord_trace::MIN_HOLE;
 
 use super::{Position, Stop};
 

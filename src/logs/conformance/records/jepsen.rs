@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
-use concord_trace::internal::TextLine;
+use concord_trace::TextLine;
 use serde_json::{Map, Value};
 
 use super::edn::Purpose;

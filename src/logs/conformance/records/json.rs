@@ -2,7 +2,7 @@
 
 mod parser;
 
-use concord_trace::internal::TextLine;
+use concord_trace::TextLine;
 use serde_json::{Map, Value};
 
 use super::input::{Input, ParseError};

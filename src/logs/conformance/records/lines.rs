@@ -3,8 +3,7 @@
 use std::borrow::Cow;
 use std::io::BufRead;
 
-use concord_trace::Flaw;
-use concord_trace::internal::{TextLine, TextLines};
+use concord_trace::{Flaw, TextLine, TextLines};
 use serde_json::{Map, Value};
 
 use super::input::{ZEROS, find_hole};

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::str::Chars;
 
-use concord_trace::internal::TextLine;
+use concord_trace::TextLine;
 use serde_json::{Map, Value};
 
 use super::{Output, Position, Stop, lines, literal, value};

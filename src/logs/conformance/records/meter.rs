@@ -7,8 +7,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use concord_search::memory::check_room;
-use concord_trace::internal::{Footprint, decode};
-use concord_trace::read_text;
+use concord_trace::{Footprint, decode, read_text};
 
 /// The estimated memory, in bytes, of the text between two measurements of the process.
 const CHECK_INTERVAL: usize = 4 << 20;

@@ -26,9 +26,8 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::iter;
 use std::rc::Rc;
 
-pub use concord_search::memory::check_room;
 use concord_search::readable::cut;
-use concord_trace::internal::decode;
+use concord_trace::decode;
 use serde_json::{Map, Value};
 
 use super::{number, value};

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::io::BufRead;
 
-use concord_trace::internal::TextLines;
+use concord_trace::TextLines;
 use regex_lite::{Captures, Regex, RegexBuilder};
 use serde_json::{Map, Value};
 

@@ -1,6 +1,6 @@
 //! Readers of one JSON array, of indented JSON objects, and of EDN maps that stand alone or in a vector.
 
-use concord_trace::internal::kind;
+use concord_trace::kind;
 use serde_json::{Map, Value};
 
 use super::edn::Purpose;

@@ -15,7 +15,8 @@ use crate::history::{History, LogError};
 ///
 /// ```
 /// # use concord_checker as concord;
-/// use concord::history::{History, Limits, Mapping, Model};
+/// use concord::advanced::Limits;
+/// use concord::history::{History, Mapping, Model};
 ///
 /// let mapping: Mapping = r#"
 ///     fields = { f = "$verb|functions", call = "$sent", return = "$answered" }
@@ -30,7 +31,7 @@ use crate::history::{History, LogError};
 /// let limits = Limits::default();
 /// let history = History::from_mapped_sources([("log".to_owned(), source)], &mapping, &limits)?;
 /// history.check(Model::Register, &limits)?.assert_conforms();
-/// # Ok::<(), concord::history::LogError>(())
+/// # Ok::<(), concord::conformance::LogError>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct Mapping(pub(super) HistoryRules);

@@ -85,7 +85,6 @@ impl History {
 }
 
 /// Parses one value in JSON or EDN, as a history file would hold it. Returns `None` for any other text.
-#[doc(hidden)]
 #[must_use]
 pub fn parse_value(text: &str) -> Option<Value> {
     let parse = |record: String| {

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt::{self, Debug};
 
-use concord_logs::history::{self, History, Limits, Operation};
+use concord_logs::history::{self, History, Operation};
 use concord_search::counterexample::explanation::Saved;
+use concord_search::limits::Limits;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -80,7 +81,7 @@ fn reads_back(is_edn: bool, value: &str, result: &str) -> bool {
 
 fn is_linearizable(history: &History) -> bool {
     let report = history.check(history::Model::Register, &Limits::default());
-    report.unwrap().verdict == history::Conformance::Conforms
+    report.unwrap().verdict == Conformance::Conforms
 }
 
 /// Asserts that two values of a history are equal exactly if they are in one class.

@@ -3,9 +3,9 @@
 use common::{seed, soak};
 use concord_causal::replica::{Replica, Update};
 use concord_causal::{FramedRequest, Name, Node};
-use concord_logs::history::{
-    Causal, Conformance, Eventual, History, Limits, Model, Operation, Outcome, Report,
-};
+use concord_logs::conformance::Conformance;
+use concord_logs::history::{Causal, Eventual, History, Model, Operation, Outcome, Report};
+use concord_search::limits::Limits;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;

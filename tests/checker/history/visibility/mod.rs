@@ -5,7 +5,9 @@ mod patterns;
 mod random;
 mod store;
 
+use concord_logs::conformance::Conformance;
 use concord_logs::history::*;
+use concord_search::limits::{Limits, Stop};
 use fuzzer::soak;
 use serde_json::Value;
 

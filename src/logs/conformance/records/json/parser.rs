@@ -2,7 +2,7 @@
 //!
 //! `serde_json` rounds long numbers, overwrites duplicate keys, and rejects a whole record for one invalid string.
 
-use concord_trace::internal::MAX_DEPTH;
+use concord_trace::MAX_DEPTH;
 use serde_json::{Map, Value};
 
 use super::super::input::{ParseError, Parsed};

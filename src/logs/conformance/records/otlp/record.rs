@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use concord_trace::internal::kind;
+use concord_trace::kind;
 use serde_json::{Map, Value};
 
 use super::super::super::pattern::text;
