@@ -53,6 +53,7 @@ impl Reports {
 
     /// Writes the reports into `folder`.
     pub fn write(&self, folder: &Path) -> Result<()> {
+        fs::create_dir_all(folder)?;
         for (name, text) in &self.0 {
             write_in_folder(&folder.join(name), text)?;
         }

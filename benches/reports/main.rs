@@ -40,6 +40,7 @@ fn main() -> Result<()> {
         Err(error) if error.kind() == ErrorKind::NotFound => found.render(),
         Err(error) => return Err(error).context(format!("cannot read {}", file.display())),
     };
+    fs::create_dir_all(&options.out)?;
     if let Some(plot) = found.plot().filter(|_| page.contains(PLOT)) {
         write_in_folder(&options.out.join(PLOT), &plot)?;
     }

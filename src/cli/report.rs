@@ -38,7 +38,7 @@ impl Page {
     /// Checks the selected models, writes the page and returns the exit code.
     pub fn run(self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         // The page gives state spaces and shortest counterexamples, which a sample does not have.
-        let registry = &registry.with_sampled(|_| None);
+        let registry = &registry.clone().with_sampled(|_| None);
         let file = &self.html;
         let mut selected = registry.select(&self.names, Which::All)?;
         open(&mut selected, OpenCheck::default());

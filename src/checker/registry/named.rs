@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use concord_logs::conformance::{Specification, logged_state};
+use concord_logs::conformance::{Specification, erased_specification, logged_state};
 use concord_search::counterexample::earlier_releases::doubt;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::Counterexample;
