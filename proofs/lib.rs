@@ -7,7 +7,6 @@
 
 mod catalog;
 mod causal;
-#[doc(hidden)]
 pub mod counter;
 mod pullsync;
 

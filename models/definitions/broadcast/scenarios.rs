@@ -126,7 +126,6 @@ pub const W9: Case = case(
 pub const ALL: [Case; 12] = [W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9];
 
 /// Two Next calls that may wait, one spinning and one sleeping, concurrent with a Receive for each.
-#[doc(hidden)]
 pub const TWO_WAIT: Case = case(
     "two wait",
     TWO,

@@ -81,11 +81,6 @@ impl Count {
         self.0.store(sum, Ordering::Release);
         sum
     }
-
-    /// Sets the value.
-    pub fn store(&self, value: u64) {
-        self.0.store(value, Ordering::Release);
-    }
 }
 
 /// Issues a sequentially consistent fence. If two threads each change a [`Count`], call this and load the other's
