@@ -71,13 +71,16 @@ mod context;
 mod diagnostics;
 mod executor;
 #[cfg(feature = "foreign")]
+#[doc(hidden)]
 pub mod foreign;
+#[doc(hidden)]
 pub mod growth;
 mod json;
 mod node;
 mod nodes;
 mod operations;
 mod ordered;
+#[doc(hidden)]
 pub mod pairs;
 mod paths;
 mod properties;

@@ -52,6 +52,7 @@ mod bounds;
 mod change;
 mod departures;
 mod environment;
+#[doc(hidden)]
 pub mod extension;
 mod interruption;
 mod link_fault;
@@ -62,6 +63,7 @@ mod outage;
 mod predicates;
 mod protocol;
 mod replica;
+#[doc(hidden)]
 pub mod saved_counterexamples;
 mod shown;
 mod state;

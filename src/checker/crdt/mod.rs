@@ -47,6 +47,7 @@ mod convergence;
 mod coverage;
 mod diagnosis;
 mod executor;
+#[doc(hidden)]
 pub mod extension;
 mod history;
 mod invariant;
