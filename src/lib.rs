@@ -25,7 +25,7 @@ pub use concord_checker::{Check, Checked, crdt, laws, stateright};
 pub use concord_cli::command;
 #[cfg(feature = "logs")]
 #[doc(inline)]
-pub use concord_logs::{conformance, history};
+pub use concord_logs::history;
 #[cfg(feature = "node")]
 #[doc(inline)]
 pub use concord_node as node;
@@ -40,6 +40,19 @@ pub mod cli {
 
     #[cfg(feature = "systems")]
     pub use crate::commands::{main, run};
+}
+
+/// Checks the logs of a real system against a model, and generates test cases from the model.
+///
+/// A [`Specification`](conformance::Specification) validates that a [`Log`](conformance::Log) is a behavior of the model,
+/// measures the [`Coverage`](conformance::Coverage) of logs, and generates test [`Cases`](conformance::Cases). The manual
+/// is `docs/use/running/logs.md`.
+#[cfg(feature = "logs")]
+pub mod conformance {
+    pub use concord_logs::conformance::{
+        Allowed, Cases, Conformance, CounterOutput, Cover, Coverage, Log, LogError, LogLine,
+        Mapping, Place, Refusal, Share, Specification, Validated,
+    };
 }
 
 /// The six built-in replicated systems, each a deterministic state machine.
