@@ -89,6 +89,15 @@ impl LoggedFile {
         Ok(Wal::open(&&*self.0, Config::STORE)? != *locked(&self.0.wal))
     }
 
+    /// Returns whether the file was removed or replaced while it was open. Its content then ends with this process.
+    pub(super) fn is_removed(&self) -> io::Result<bool> {
+        #[cfg(unix)]
+        if let Some(file) = &self.0.file {
+            return Ok(std::os::unix::fs::MetadataExt::nlink(&file.metadata()?) == 0);
+        }
+        Ok(false)
+    }
+
     pub(super) fn has_log(&self) -> bool {
         locked(&self.0.wal).is_some()
     }

@@ -27,8 +27,12 @@ impl Uncached {
 
     /// Returns the encoded value of a key, in a table whose keys are ordered as bytes.
     ///
-    /// Fails unless every page from the header to the record is intact. The monitor reports a damaged one.
+    /// Fails unless the file still exists, and every page from the header to the record is intact.
+    /// The monitor reports a damaged one.
     pub(crate) fn get(&self, table: &str, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        if self.file.is_removed()? {
+            return Err(io::ErrorKind::NotFound.into());
+        }
         let mut header = Header([0; HEADER_SIZE]);
         self.read(0, &mut header.0)?;
         let commit = header.commit(header.primary_slot());

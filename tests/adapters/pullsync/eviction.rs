@@ -49,6 +49,45 @@ fn damage(store: &Path, bytes: &[u8]) {
     }
 }
 
+fn start_puller(folder: &Path, source: &Node) -> Node {
+    let peers = vec![source.address().to_string()];
+    let config = config(&folder.join("puller"), 2, peers);
+    Node::start_with(config, Options::default(), |_| {}).unwrap()
+}
+
+fn await_held(is_held: impl Fn() -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !is_held() {
+        assert!(Instant::now() < deadline, "the chunks never arrive");
+        thread::sleep(Duration::from_millis(10));
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn chunk_stays_if_the_file_of_its_peer_is_removed_or_replaced() {
+    for is_replaced in [false, true] {
+        let folder = tempfile::tempdir().unwrap();
+        let store = folder.path().join("source");
+        let backup = folder.path().join("backup");
+        let source = Node::start_with(config(&store, 1, vec![]), Options::default(), |_| {});
+        let source = source.unwrap();
+        fs::copy(&store, &backup).unwrap();
+        source.requests().put(Mode::Upload, vec![chunk(1)]).unwrap();
+        let puller = start_puller(folder.path(), &source);
+        let puller = puller.requests();
+        await_held(|| puller.inspect(|store| store.held()) == Ok(1));
+
+        if is_replaced {
+            fs::rename(&backup, &store).unwrap();
+        } else {
+            fs::remove_file(&store).unwrap();
+        }
+        let address = chunk(1).address;
+        assert_eq!(puller.evict(vec![address]), Ok(vec![address]));
+    }
+}
+
 #[cfg(unix)]
 #[test]
 fn chunk_stays_if_the_cache_of_its_peer_hides_damage() {
@@ -70,17 +109,9 @@ fn chunk_stays_if_the_cache_of_its_peer_hides_damage() {
     let addresses = Vec::from_iter(chunks.iter().map(|chunk| chunk.address));
     source.requests().put(Mode::Upload, chunks.clone()).unwrap();
 
-    let peers = vec![source.address().to_string()];
-    let config = config(&folder.path().join("puller"), 2, peers);
-    let puller = Node::start_with(config, Options::default(), |_| {}).unwrap();
+    let puller = start_puller(folder.path(), &source);
     let puller = puller.requests();
-    let await_chunks = || {
-        let deadline = Instant::now() + TIMEOUT;
-        while puller.inspect(|store| store.held()) != Ok(60) {
-            assert!(Instant::now() < deadline, "the chunks never arrive");
-            thread::sleep(Duration::from_millis(10));
-        }
-    };
+    let await_chunks = || await_held(|| puller.inspect(|store| store.held()) == Ok(60));
     await_chunks();
     assert_eq!(puller.evict(addresses.clone()), Ok(vec![]));
     await_chunks();
