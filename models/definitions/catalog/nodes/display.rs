@@ -11,7 +11,7 @@ use concord_search::readable::{self, counted};
 use serde_json::Value;
 
 use super::driver_bug::PendingWrite;
-use super::oracle::{Raw, get};
+use super::history::{get, raw};
 use super::{BOOTSTRAP, CLIENTS, Cluster, Nodes, SYNC};
 use crate::catalog::display::{self, route, table};
 
@@ -121,7 +121,7 @@ fn store(store: &Memory, settings: &Settings) -> Value {
         all => all.iter().map(delta).collect(),
     };
     let floor = get(store, keys::DELTA_FLOOR).and_then(|it| codec::decode_delta_floor(&it).ok());
-    let records = Raw::read(store, settings);
+    let records = raw(store);
     readable::parts([
         ("version", records.version.into()),
         ("next_id", records.next_id.into()),

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use concord_catalog::delta::Change;
 use concord_catalog::machine::StateLayout as _;
+use concord_catalog::store::{KeyRange, Memory};
 use concord_catalog::{Engine, Level, Route, Store as _, codec, keys};
 use concord_checker::cluster::letter;
 use concord_checker::processes::{Part, Parts};
@@ -14,7 +16,7 @@ use crate::catalog::display;
 use crate::catalog::oracle::{is_disjoint, owner_in};
 use crate::violation::{braced, describe};
 
-use super::oracle::{Op, Raw, Ret, Sequential, get};
+use super::oracle::{Op, Raw, Ret, Sequential};
 use super::state::State;
 
 /// The keys whose owners the properties compare.
@@ -229,7 +231,7 @@ impl History {
             return;
         }
         let before = Arc::clone(&self.last);
-        let after = Raw::read(store, next.settings());
+        let after = raw(store);
         let ts = ts.unwrap_or(0);
         wrong!(
             self,
@@ -422,12 +424,12 @@ impl History {
     pub(super) fn foreign(&mut self, next: &State) {
         let ts = next.store().last_commit_ts().unwrap_or(0);
         *self.last_ts = ts.max(*self.last_ts);
-        *self.last = Arc::new(Raw::read(next.store(), next.settings()));
+        *self.last = Arc::new(raw(next.store()));
     }
 
     /// Forgets the commits that a rollback of the store undid.
     pub(super) fn rolled_back(&mut self, next: &State) {
-        *self.last = Arc::new(Raw::read(next.store(), next.settings()));
+        *self.last = Arc::new(raw(next.store()));
         Arc::make_mut(&mut self.tables).truncate(self.last.version as usize);
         *self.last_ts = next.store().last_commit_ts().unwrap_or(0);
     }
@@ -486,4 +488,21 @@ pub(super) fn mirrors(engine: &Engine, table: &[Route]) -> bool {
         let ours = engine.lookup(key).map(|route| (route.group, route.state));
         ours == owner_in(table, key)
     })
+}
+
+/// Returns the newest records of the catalog.
+pub(super) fn raw(store: &Memory) -> Raw {
+    let range = KeyRange::new(keys::ROUTE_PREFIX, Some(b"!dist|route}"));
+    let pairs = store
+        .scan_at(range, usize::MAX, u64::MAX)
+        .unwrap_or_default();
+    let pairs = pairs.iter().map(|pair| (&*pair.key, &*pair.value));
+    let version = get(store, keys::VERSION);
+    let next_id = get(store, keys::NEXT_ROUTE_ID);
+    Raw::read(version.as_deref(), next_id.as_deref(), pairs)
+}
+
+/// Returns the newest value of a key, whatever the store's last commit timestamp is.
+pub(super) fn get(store: &Memory, key: &[u8]) -> Option<Bytes> {
+    store.get_at(key, u64::MAX).ok()
 }

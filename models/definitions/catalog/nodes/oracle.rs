@@ -1,35 +1,77 @@
-//! The catalog's newest records, and a sequential specification of the catalog.
+//! An independent decoder of the durable table, and a sequential specification of the catalog.
 
-use bytes::Bytes;
-use concord_catalog::store::Memory;
-use concord_catalog::{Route, Settings, Store as _, codec, durable, keys};
+use concord_catalog::Route;
 use serde::Serialize;
 use stateright::semantics::SequentialSpec;
 
-/// The catalog's newest records, decoded by the core. `catalog/sequences` checks the codec against an independent one.
+/// The catalog's newest records, decoded.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Raw {
     /// The catalog's version, or 0 if there is no version record.
     pub(super) version: u64,
     pub(super) next_id: Option<u64>,
-    /// The routes in catalog order. There are none if a record cannot be decoded.
+    /// The routes, sorted by start, end and id, or none if a record cannot be decoded.
     pub(super) routes: Vec<Route>,
 }
 
 impl Raw {
-    pub(super) fn read(store: &Memory, settings: &Settings) -> Self {
-        let next_id = get(store, keys::NEXT_ROUTE_ID);
+    /// Decodes the version record, the next-id record and all pairs under the route prefix.
+    pub(super) fn read<'a>(
+        version: Option<&[u8]>,
+        next_id: Option<&[u8]>,
+        routes: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+    ) -> Self {
+        let number = |raw: &[u8]| match raw {
+            [1, number @ ..] => Some(u64::from_be_bytes(number.try_into().ok()?)),
+            _ => None,
+        };
+        let routes: Option<Vec<Route>> = routes.map(|(key, raw)| record(key, raw)).collect();
+        let mut routes = routes.unwrap_or_default();
+        routes.sort_by(|a, b| {
+            let end = |route: &Route| (route.end.is_none(), route.end.clone());
+            (&a.start, end(a), a.id).cmp(&(&b.start, end(b), b.id))
+        });
         Self {
-            version: durable::version_at(store, u64::MAX).unwrap_or(0),
-            next_id: next_id.and_then(|raw| codec::decode_next_route_id(&raw).ok()),
-            routes: durable::routes_at(store, u64::MAX, settings).unwrap_or_default(),
+            version: version.and_then(number).unwrap_or(0),
+            next_id: next_id.and_then(number),
+            routes,
         }
     }
 }
 
-/// Returns the newest value of a key, whatever the store's last commit timestamp is.
-pub(super) fn get(store: &Memory, key: &[u8]) -> Option<Bytes> {
-    store.get_at(key, u64::MAX).ok()
+/// Decodes a route record of codec version 1 or 2.
+fn record(key: &[u8], raw: &[u8]) -> Option<Route> {
+    let mut rest = raw;
+    let codec = *rest.split_off_first()?;
+    let id = number(&mut rest)?;
+    let group = number(&mut rest)?;
+    let state = *rest.split_off_first()?;
+    let parent = number(&mut rest)?;
+    let start = bytes(&mut rest)?.into();
+    let end = match *rest.split_off_first()? {
+        0 => None,
+        _ => Some(bytes(&mut rest)?.into()),
+    };
+    let split_at = match codec {
+        1 => 0,
+        _ => number(&mut rest)?,
+    };
+    let is_whole = rest.is_empty() && key.ends_with(&id.to_be_bytes());
+    is_whole.then(|| Route {
+        state: state.into(),
+        parent: (parent != 0).then_some(parent),
+        split_at: (split_at != 0).then_some(split_at),
+        ..Route::new(id, start, end, group)
+    })
+}
+
+fn number(rest: &mut &[u8]) -> Option<u64> {
+    Some(u64::from_be_bytes(rest.split_off(..8)?.try_into().ok()?))
+}
+
+fn bytes(rest: &mut &[u8]) -> Option<Vec<u8>> {
+    let length = number(rest)?;
+    Some(rest.split_off(..usize::try_from(length).ok()?)?.to_vec())
 }
 
 /// The sequential specification of the catalog, in which operations are atomic.
