@@ -182,13 +182,14 @@ fn checker_folders_import_only_from_lower_layers() {
 #[test]
 fn searches_and_simulator_do_not_import_the_model() {
     // These adapt a model, or take one as an argument.
-    const ABOVE: [&str; 6] = [
+    const ABOVE: [&str; 7] = [
         "counterexample",
         "model",
         "walk",
         "breadth_first.rs",
         "diagnostics.rs",
         "lookahead/attempt.rs",
+        "lookahead/mod.rs",
     ];
     let folder = root("src/search");
     for (path, text) in sources(&folder) {

@@ -56,6 +56,7 @@
     not(feature = "foreign"),
     allow(
         dead_code,
+        unreachable_pub,
         unused_imports,
         reason = "parts of the engine serve only child processes"
     )

@@ -151,6 +151,18 @@ fn every_flag_of_every_subcommand_has_a_help_text() {
     assert!(seen > 200, "{seen} flags");
 }
 
+/// Returns the folders that a member of the workspace stands for.
+fn packages_of(member: &str) -> Vec<String> {
+    let Some(parent) = member.strip_suffix("/*") else {
+        return vec![member.to_owned()];
+    };
+    let entries = fs::read_dir(root().join(parent)).expect("the folder exists");
+    let entries = entries.map(|entry| entry.expect("it is readable"));
+    let folders = entries.filter(|entry| entry.path().is_dir());
+    let names = folders.map(|entry| format!("{parent}/{}", entry.file_name().display()));
+    names.collect()
+}
+
 #[test]
 fn every_dependency_is_documented() {
     let mut used = BTreeSet::new();
@@ -158,7 +170,8 @@ fn every_dependency_is_documented() {
     let members = workspace["workspace"]["members"]
         .as_array()
         .expect("a list");
-    for package in members.iter().filter_map(toml::Value::as_str).chain(["."]) {
+    let members = members.iter().filter_map(toml::Value::as_str);
+    for package in members.flat_map(packages_of).chain([".".to_owned()]) {
         let manifest = Page::read(&format!("{package}/Cargo.toml")).text;
         let mut is_listed = false;
         for line in manifest.lines() {

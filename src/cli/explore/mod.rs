@@ -48,7 +48,7 @@ pub(crate) struct Explore {
     #[arg(value_name = "NAME")]
     name: String,
 
-    /// Address to listen on. Port 0 selects a free port. A browser must name an IP address, `localhost` or this host.
+    /// Address to listen on. Port 0 selects a free port. A browser must name an IP address, `localhost` or the host given here.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:3000")]
     addr: String,
 

@@ -116,7 +116,7 @@ fn init_on_an_unpacked_package_uses_its_sibling_packages() {
     fs::write(path("unpacked/Cargo.toml.orig"), "").unwrap();
     let patched = manifest("of_package");
     let (_, table) = patched.split_once("[patch.crates-io]\n").unwrap();
-    let needed = "checker conformance counterexample history node search trace";
+    let needed = "checker logs node search trace";
     for (line, name) in table.lines().zip(needed.split(' ')) {
         let folder = format!("concord-{name}-{}\" }}", env!("CARGO_PKG_VERSION"));
         assert!(!line.starts_with('#') && line.ends_with(&folder), "{table}");

@@ -122,6 +122,7 @@ pub struct Simulated {
     pub checked_by: BTreeMap<String, Vec<&'static str>>,
 }
 
+#[cfg(feature = "registry")]
 impl Simulated {
     /// Runs a simulation, and returns its verdicts and coverage.
     pub(crate) fn run(plan: &Plan<'_>, model: &Description<'_>) -> Self {

@@ -5,11 +5,11 @@ use std::fmt::{self, Display};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::PathBuf;
 
+use concord::advanced::FindingGroup;
+use concord::reports::Saved;
 use concord::stateright::Model;
 use concord::{Checked, Verdict};
 use serde::{Deserialize, Serialize};
-use concord_search::sampling::FindingGroup;
-use concord_search::counterexample::explanation::Saved;
 
 use super::{DIRECTORY, Row};
 
