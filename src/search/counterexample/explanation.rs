@@ -15,7 +15,7 @@ use crate::readable::{self, Selection};
 pub struct Explanation {
     /// The values that violate the property, such as `a reads 2, b reads 1`. Empty if nothing is violated.
     ///
-    /// One line for each [assumption](concord_search::model::Assumption) that the path breaks comes first.
+    /// One line for each [assumption](crate::model::Assumption) that the path breaks comes first.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
     /// A one-sentence description of the violated property.

@@ -41,7 +41,7 @@ pub struct Counterexample {
     pub kind: Kind,
     /// The fairness constraints of a liveness property.
     pub fairness: Option<FairKinds>,
-    /// [`digest`](concord_search::digest::digest) of the initial state.
+    /// [`digest`](crate::digest::digest) of the initial state.
     pub init: String,
     /// The steps from the initial state.
     pub steps: Vec<Step>,
@@ -57,7 +57,7 @@ pub struct Step {
     pub action: Value,
     /// The action's display text.
     pub text: String,
-    /// The [`digest`](concord_search::digest::digest) of the state after the step.
+    /// The [`digest`](crate::digest::digest) of the state after the step.
     pub state: String,
 }
 

@@ -73,7 +73,7 @@ pub struct Record {
 }
 
 impl Record {
-    /// Removes a field and returns its value in [canonical form](value::canonicalize).
+    /// Removes a field and returns its value in canonical form.
     ///
     /// # Errors
     ///
