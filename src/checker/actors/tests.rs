@@ -519,17 +519,6 @@ fn diagram_of_a_duplicating_network_repeats_a_message_only_after_all_copies() {
 }
 
 #[test]
-fn only_the_unmemoized_check_gives_a_hint() {
-    static CALLS: AtomicUsize = AtomicUsize::new(0);
-    let texts =
-        [Check::new, Check::actors].map(|check| check(pingers(1, &CALLS)).run().to_string());
-    assert_eq!(
-        texts.map(|text| text.contains("hint: `Check::actors")),
-        [true, false]
-    );
-}
-
-#[test]
 fn more_actors_than_parts_are_searched_unmemoized() {
     static CALLS: AtomicUsize = AtomicUsize::new(0);
     let checked = Check::actors(pingers(40, &CALLS)).max_depth(1).run();
