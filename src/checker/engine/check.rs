@@ -47,7 +47,7 @@ use concord_logs::conformance::{
 /// Two threads increment a counter with a separate read and write. The check finds the lost update.
 ///
 /// ```
-/// # use concord_checker as concord;
+/// # mod concord { pub use {concord_checker::*, concord_search::model::Verdict}; }
 /// use concord::stateright::Model;
 /// use concord::{Check, Verdict};
 ///

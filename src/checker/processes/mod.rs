@@ -5,7 +5,7 @@
 //! or a property that loops over all threads therefore gains little.
 //!
 //! ```
-//! # mod concord { pub use concord_checker::{self as advanced, *}; }
+//! # mod concord { pub use concord_checker::*; pub mod advanced { pub use concord_checker::processes; } }
 //! use concord::Check;
 //! use concord::advanced::processes::{Part, Parts, Processes};
 //! use concord::stateright::Model;

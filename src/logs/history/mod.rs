@@ -5,7 +5,7 @@
 //! [`History::check_eventual`] check the weaker levels that replicated data types promise.
 //!
 //! ```
-//! # use concord_checker as concord;
+//! # mod concord { pub use concord_logs::*; pub mod advanced { pub use concord_search::limits::Limits; } }
 //! use concord::advanced::Limits;
 //! use concord::conformance::Conformance;
 //! use concord::history::{History, Model, Operation};
@@ -66,7 +66,7 @@ use crate::conformance::{Conformance, CounterOutput, LogError};
 /// A read that begins after a write has completed must see that write. This read is stale, so the history is refused.
 ///
 /// ```
-/// # use concord_checker as concord;
+/// # mod concord { pub use concord_logs::*; pub mod advanced { pub use concord_search::limits::Limits; } }
 /// use concord::advanced::Limits;
 /// use concord::conformance::Conformance;
 /// use concord::history::{History, Model, Operation, Outcome};

@@ -14,7 +14,7 @@ use crate::history::{History, LogError};
 /// A mapping file, which translates the records of a history that has its own names for fields, functions and outcomes.
 ///
 /// ```
-/// # use concord_checker as concord;
+/// # mod concord { pub use concord_logs::*; pub mod advanced { pub use concord_search::limits::Limits; } }
 /// use concord::advanced::Limits;
 /// use concord::history::{History, Mapping, Model};
 ///
