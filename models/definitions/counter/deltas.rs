@@ -37,7 +37,7 @@ enum Action {
     Restart { has_backup: bool },
 }
 
-/// What happens to a replica's changes after a count.
+/// The fate of the delta that a replica can send after a count.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Push {

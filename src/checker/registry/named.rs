@@ -389,9 +389,10 @@ impl Subject for Named {
 
     fn explain(&self, found: &Counterexample) -> Option<Explanation> {
         self.candidates(found).ok()?.iter().find_map(|model| {
-            let mut explanation = match found.is_failure() {
-                true => explain_found(&model.guarded(), found)?,
-                false => explain_found(model, found)?,
+            let mut explanation = if found.is_failure() {
+                explain_found(&model.guarded(), found)?
+            } else {
+                explain_found(model, found)?
             };
             let docs = model.schema().documented.iter().chain(&self.properties);
             let docs = docs.filter(|doc| doc.name == found.property);
@@ -412,9 +413,12 @@ impl Subject for Named {
 
     fn itf(&self, found: &Counterexample) -> Option<String> {
         let models = self.candidates(found).ok()?;
-        let states = models.iter().find_map(|model| match found.is_failure() {
-            true => state_values(&model.guarded(), found, logged_state),
-            false => state_values(model, found, logged_state),
+        let states = models.iter().find_map(|model| {
+            if found.is_failure() {
+                state_values(&model.guarded(), found, logged_state)
+            } else {
+                state_values(model, found, logged_state)
+            }
         })?;
         Some(found.itf_of(states))
     }

@@ -170,7 +170,8 @@ impl Named {
             return Ok(vec![recording::replayed(&model, found)?]);
         }
         let differences = |configured: &Configured| {
-            let (bounds, mut differing) = (&configured.model.schema().bounds, found.bounds.clone());
+            let bounds = &configured.model.schema().bounds;
+            let mut differing = found.bounds.clone();
             differing.retain(|name, value| bounds.get(name).is_some_and(|now| now != value));
             differing
         };

@@ -85,7 +85,8 @@ impl RerunCommand {
         let is_json = |file: &Path| file.extension() == Some("json".as_ref());
         let files = files::expand(&self.paths(console), "counterexamples", is_json)?;
         let is_requested = self.states.is_some() || !self.filter.is_empty();
-        let (mut worst, mut is_inconclusive) = (exit::HOLDS, false);
+        let mut worst = exit::HOLDS;
+        let mut is_inconclusive = false;
         let mut explanations = Vec::new();
         let loaded = Vec::from_iter(files.iter().map(|path| Loaded::read(registry, path)));
         let all = self.rerun(&loaded, registry, console)?;

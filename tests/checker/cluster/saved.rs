@@ -13,9 +13,10 @@ const PROPERTY: &str = "avoids_step";
 /// Returns three nodes with every fault, which can take the step with this text.
 fn cluster(text: &str) -> Toy {
     // Only with this setting does a node have unsynced writes between its steps.
-    let acknowledge = match text.contains("unsynced") {
-        true => Acknowledge::AtOnce,
-        false => Acknowledge::BeforeSyncOfStep,
+    let acknowledge = if text.contains("unsynced") {
+        Acknowledge::AtOnce
+    } else {
+        Acknowledge::BeforeSyncOfStep
     };
     let protocol = Register {
         acknowledge,
