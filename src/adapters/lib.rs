@@ -14,6 +14,7 @@ pub mod gossip;
 pub mod integrity;
 mod merkle;
 mod net;
+mod opened_path;
 pub mod peers;
 mod private;
 pub mod pullsync;

@@ -7,6 +7,8 @@ mod broadcast;
 mod catalog;
 mod causal;
 mod counter;
+#[cfg(unix)]
+mod displaced;
 mod pullsync;
 mod reopening;
 mod simulated;

@@ -83,17 +83,17 @@ impl Home {
 
     /// Makes the write with this number, from 1.
     fn write(&self, node: &mut Node, number: u64) {
+        let (op, args) = self.write_request(number);
+        node.ask(op, &args);
+    }
+
+    fn write_request(&self, number: u64) -> (&'static str, Value) {
         let name = number.to_string();
         match self.kind {
-            Kind::Counter => node.ask("increment", &json!({"key": "k"})),
-            Kind::Causal => node.ask(
-                "create",
-                &json!({"user": "u", "mailbox": name, "tag": name}),
-            ),
-            Kind::Pullsync => {
-                node.ask("generate", &json!({"count": 1, "seed": number, "order": 8}))
-            }
-        };
+            Kind::Counter => ("increment", json!({"key": "k"})),
+            Kind::Causal => ("create", json!({"user": "u", "mailbox": name, "tag": name})),
+            Kind::Pullsync => ("generate", json!({"count": 1, "seed": number, "order": 8})),
+        }
     }
 
     fn await_writes(&self, node: &mut Node, count: u64) {
@@ -351,6 +351,29 @@ fn all_that_a_node_creates_is_private() {
             let mode = path.metadata().unwrap().permissions().mode();
             assert_eq!(mode & 0o077, 0, "{} has {mode:o}", path.display());
         }
+    }
+}
+
+#[test]
+fn node_whose_store_was_moved_exits_instead_of_acknowledging_a_write() {
+    for (kind, flags, file) in [
+        (Kind::Counter, "", "a/store"),
+        (Kind::Counter, "--durability every=60000", "a/store"),
+        (Kind::Counter, "--durability on-demand", "a/store"),
+        (Kind::Causal, "", "a/x/y/store"),
+        (Kind::Causal, "", "a/x/y/store/journal.1"),
+        (Kind::Pullsync, "", "a/store"),
+    ] {
+        let home = Home::new(kind);
+        let mut node = home.start("a", "true", flags);
+        node.ready();
+        home.write(&mut node, 1);
+        fs::rename(home.path(file), home.path("moved")).unwrap();
+        let (op, args) = home.write_request(2);
+        node.tell(op, &args);
+        let response = node.try_hear().unwrap_or_default();
+        assert_eq!(response.get("returns"), None, "{file} {flags}");
+        node.ends_with(70, "the store was removed or moved");
     }
 }
 

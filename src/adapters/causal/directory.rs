@@ -12,17 +12,22 @@ use super::error::StoreError;
 use crate::database::file::{create_folder, sync_folder};
 use crate::file_lock::{LockedFile, TryLock};
 use crate::integrity::evidence_path;
+use crate::opened_path::OpenedPath;
 use crate::private;
 
 /// The name of the lock file that marks the directory as in use.
 const LOCK: &str = "lock";
 
 /// A directory on the file system, locked for exclusive use.
+///
+/// On Unix, a sync fails if its file or the directory has been removed, moved or replaced.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
+    /// `None` if the directory is only read.
+    directory: Option<OpenedPath>,
     /// The files that are open for writing.
-    open: BTreeMap<String, File>,
+    open: BTreeMap<String, (File, OpenedPath)>,
     _lock: Option<LockedFile>,
 }
 
@@ -44,7 +49,9 @@ impl Folder {
             .open(path.join(LOCK))
             .map_err(failed("locked"))?;
         let lock = lock_directory(&path, lock, File::try_lock)?;
+        let directory = fs::metadata(&path).map_err(failed("found"))?;
         Ok(Self {
+            directory: Some(OpenedPath::new(&path, &directory)),
             path,
             open: BTreeMap::new(),
             _lock: Some(lock),
@@ -66,6 +73,7 @@ impl Folder {
         };
         Ok(Self {
             path: path.to_owned(),
+            directory: None,
             open: BTreeMap::new(),
             _lock: lock,
         })
@@ -77,19 +85,29 @@ impl Folder {
     }
 
     fn write(&mut self, name: &str, position: SeekFrom, bytes: &[u8]) -> io::Result<()> {
-        let file = self.file(name)?;
+        let (file, _) = self.file(name)?;
         file.seek(position)?;
         file.write_all(bytes)
     }
 
-    fn file(&mut self, name: &str) -> io::Result<&mut File> {
+    fn file(&mut self, name: &str) -> io::Result<&mut (File, OpenedPath)> {
+        if !self.open.contains_key(name) {
+            self.check_directory()?;
+        }
         match self.open.entry(name.to_owned()) {
             Entry::Occupied(entry) => Ok(entry.into_mut()),
             Entry::Vacant(entry) => {
-                let file = File::options().write(true).open(self.path.join(name))?;
-                Ok(entry.insert(file))
+                let path = self.path.join(name);
+                let file = File::options().write(true).open(&path)?;
+                let opened = OpenedPath::new(&path, &file.metadata()?);
+                Ok(entry.insert((file, opened)))
             }
         }
+    }
+
+    /// Fails if another directory is at the path, so that its files are neither opened nor overwritten.
+    fn check_directory(&self) -> io::Result<()> {
+        self.directory.as_ref().map_or(Ok(()), OpenedPath::check)
     }
 }
 
@@ -123,6 +141,7 @@ impl Directory for Folder {
     }
 
     fn create(&mut self, file: &str, content: &[u8]) -> io::Result<()> {
+        self.check_directory()?;
         self.open.remove(file);
         let path = self.path.join(file);
         // A leftover would keep its mode, and a link would lead to another file.
@@ -142,11 +161,14 @@ impl Directory for Folder {
     }
 
     fn cut(&mut self, file: &str, len: u64) -> io::Result<()> {
-        self.file(file)?.set_len(len)
+        let (file, _) = self.file(file)?;
+        file.set_len(len)
     }
 
     fn sync(&mut self, file: &str) -> io::Result<()> {
-        self.file(file)?.sync_data()
+        let (file, path) = self.file(file)?;
+        file.sync_data()?;
+        path.check()
     }
 
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {

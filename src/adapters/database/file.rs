@@ -79,12 +79,15 @@ pub(crate) trait Kind {
 /// therefore a database that lost its content, not a new one.
 pub(crate) fn open<K: Kind>(path: &Path, kind: &K) -> Result<Opened<K::Opened>, Error> {
     let name = path.display().to_string();
-    match fs::metadata(path) {
+    let opened = match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => create(path, name, kind),
         Err(source) => Err(io_error(name, "found", source)),
         Ok(metadata) if !metadata.is_file() => Err(not_a_database(name, "no file", kind)),
         Ok(_) => open_file(path, name, kind).map_err(|error| located(error, path)),
-    }
+    }?;
+    let set = opened.file.set_path(path);
+    set.map_err(|source| io_error(path.display().to_string(), "found", source))?;
+    Ok(opened)
 }
 
 /// Replaces redb's description of damage, which says neither where it is nor what it affects.

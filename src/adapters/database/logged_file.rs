@@ -6,8 +6,9 @@
 use std::fs::File;
 use std::io;
 use std::ops::{Bound, Range};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use concord_counter::wal::{self, Checkpoint, Config, Recovered, Wal};
 use redb::{BackendError, StorageBackend};
@@ -15,6 +16,7 @@ use redb::{BackendError, StorageBackend};
 use super::deferred::{Failure, forward_locks};
 use super::pages::PAGE_SIZE;
 use crate::integrity::is_media_error;
+use crate::opened_path::OpenedPath;
 use crate::threads::locked;
 
 /// The size of the database's writes after which they are synced, if the log is in use. A durable append would
@@ -30,6 +32,8 @@ struct Inner {
     storage: Box<dyn StorageBackend>,
     /// The file behind `storage`, for the system calls that redb's trait lacks.
     file: Option<File>,
+    /// The path that a restart would open. A new file has none until it is renamed into place.
+    path: OnceLock<OpenedPath>,
     wal: Mutex<Option<Wal>>,
     /// The first failed change of the log, after which its state may differ from the file.
     failure: Failure,
@@ -49,9 +53,14 @@ impl Inner {
         self.unsynced_bytes.store(0, Relaxed);
         self.storage
             .sync_data()
+            .and_then(|()| self.check_path())
             .inspect_err(|error| self.failure.set(error))?;
         // After a failed sync, the system may have dropped pages that a later one would not report.
         self.failure.check()
+    }
+
+    fn check_path(&self) -> io::Result<()> {
+        self.path.get().map_or(Ok(()), OpenedPath::check)
     }
 }
 
@@ -73,6 +82,7 @@ impl LoggedFile {
         let mut inner = Inner {
             storage,
             file: file.map(reopened),
+            path: OnceLock::new(),
             syncing: Mutex::default(),
             writing_durably: Mutex::default(),
             unsynced_bytes: AtomicUsize::new(0),
@@ -89,13 +99,18 @@ impl LoggedFile {
         Ok(Wal::open(&&*self.0, Config::STORE)? != *locked(&self.0.wal))
     }
 
-    /// Returns whether the file was removed or replaced while it was open. Its content then ends with this process.
-    pub(super) fn is_removed(&self) -> io::Result<bool> {
-        #[cfg(unix)]
+    /// Makes every later append and sync fail unless `path` still leads to this file.
+    pub(super) fn set_path(&self, path: &Path) -> io::Result<()> {
         if let Some(file) = &self.0.file {
-            return Ok(std::os::unix::fs::MetadataExt::nlink(&file.metadata()?) == 0);
+            let opened = file.metadata()?;
+            self.0.path.get_or_init(|| OpenedPath::new(path, &opened));
         }
-        Ok(false)
+        Ok(())
+    }
+
+    /// Fails if the file has been removed, moved or replaced.
+    pub(crate) fn check_path(&self) -> io::Result<()> {
+        self.0.check_path()
     }
 
     pub(super) fn has_log(&self) -> bool {
@@ -134,7 +149,9 @@ impl LoggedFile {
         self.change(|wal, file| {
             wal.as_mut()
                 .expect("a log exists")
-                .append_unsynced(file, payload)
+                .append_unsynced(file, payload)?;
+            // A node may acknowledge this record long before the next sync.
+            file.check_path()
         })
     }
 
@@ -229,7 +246,7 @@ impl wal::File for &Inner {
                 offset,
                 ReadWriteFlags::DSYNC,
             ) {
-                Ok(written) if written == data.len() => return Ok(()),
+                Ok(written) if written == data.len() => return self.check_path(),
                 // SMB denies a write through another handle than the one that holds the lock.
                 Ok(_)
                 | Err(

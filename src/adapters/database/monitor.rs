@@ -102,12 +102,17 @@ impl Monitor {
         Ok(())
     }
 
-    fn report(&self, bytes: Range<u64>, cause: &str) -> io::Error {
+    /// Notes damage to the header or a page, and returns the error for the read that found it.
+    pub(super) fn report(&self, bytes: Range<u64>, cause: &str) -> io::Error {
+        let records = match bytes.start {
+            0 => "the position of all records",
+            _ => "the records of that page",
+        };
         let damage = Damage {
             file: self.0.file.clone(),
             bytes,
             cause: cause.to_owned(),
-            records: "the records of that page".to_owned(),
+            records: records.to_owned(),
         };
         let error = io::Error::new(io::ErrorKind::InvalidData, damage.detail());
         // The listener runs before another thread, such as that of a fold, can see the damage and fail.

@@ -25,23 +25,31 @@ impl Uncached {
         }
     }
 
+    /// Fails if the file has been removed, moved or replaced.
+    pub(crate) fn check_path(&self) -> io::Result<()> {
+        self.file.check_path()
+    }
+
     /// Returns the encoded value of a key, in a table whose keys are ordered as bytes.
     ///
-    /// Fails unless the file still exists, and every page from the header to the record is intact.
+    /// Fails unless the file is still at its path, and every page from the header to the record is intact.
     /// The monitor reports a damaged one.
     pub(crate) fn get(&self, table: &str, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        if self.file.is_removed()? {
-            return Err(io::ErrorKind::NotFound.into());
-        }
+        self.check_path()?;
         let mut header = Header([0; HEADER_SIZE]);
         self.read(0, &mut header.0)?;
         let commit = header.commit(header.primary_slot());
         let commit = commit.filter(|_| header.has_intact_constants());
-        let tables = Tree::of_tables(commit.ok_or_else(invalid)?.tables);
+        let Some(commit) = commit else {
+            // The monitor has no checksum of the header.
+            return Err(self.monitor.report(0..HEADER_SIZE as u64, "invalid header"));
+        };
+        let tables = Tree::of_tables(commit.tables);
         let Some(definition) = self.find(tables, table.as_bytes())? else {
             return Ok(None);
         };
-        self.find(Tree::of_table(&definition).ok_or_else(invalid)?, key)
+        let tree = Tree::of_table(&definition).ok_or(io::ErrorKind::InvalidData)?;
+        self.find(tree, key)
     }
 
     fn find(&self, tree: Tree, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
@@ -52,7 +60,8 @@ impl Uncached {
             let bytes = page.bytes();
             let mut buffer = vec![0; (bytes.end - bytes.start) as usize];
             self.read(bytes.start, &mut buffer)?;
-            match tree.decode(page, &buffer).ok_or_else(invalid)? {
+            let mismatch = || self.monitor.report(bytes, "checksum mismatch");
+            match tree.decode(page, &buffer).ok_or_else(mismatch)? {
                 Page::Branch { keys, children } => {
                     page = children[keys.partition_point(|bound| *bound < key)];
                 }
@@ -68,8 +77,4 @@ impl Uncached {
         let read = self.file.read(offset, out);
         self.monitor.verify(offset, out, read)
     }
-}
-
-fn invalid() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "invalid page")
 }

@@ -48,7 +48,9 @@ impl StoreOptions {
 pub(super) fn with_repair_hint(error: Error) -> anyhow::Error {
     match error {
         Error::Damaged { .. } => anyhow!(
-            "{error}. Start the node with a --peer to repair the store, or with --accept-loss to keep its intact records"
+            "{error}. A node that only connects to this one cannot repair it. To repair the store, start this node \
+             again with a --peer for the listening address of each node that has its data. To keep only its intact \
+             records, start it once with --accept-loss"
         ),
         other => other.into(),
     }

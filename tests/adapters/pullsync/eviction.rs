@@ -90,7 +90,22 @@ fn chunk_stays_if_the_file_of_its_peer_is_removed_or_replaced() {
 
 #[cfg(unix)]
 #[test]
-fn chunk_stays_if_the_cache_of_its_peer_hides_damage() {
+fn chunk_stays_if_the_cache_of_its_peer_hides_a_damaged_page() {
+    assert_damage_is_noticed(|store, victim| damage(store, &victim.data));
+}
+
+#[cfg(unix)]
+#[test]
+fn chunk_stays_if_the_cache_of_its_peer_hides_a_zeroed_header() {
+    assert_damage_is_noticed(|store, _| {
+        let mut file = File::options().write(true).open(store).unwrap();
+        file.write_all(&[0; 4096]).unwrap();
+    });
+}
+
+/// Asserts that a peer confirms no eviction after `inflict` has damaged its file, and reports that damage.
+#[cfg(unix)]
+fn assert_damage_is_noticed(inflict: impl FnOnce(&Path, &Chunk<Real>)) {
     let folder = tempfile::tempdir().unwrap();
     let store = folder.path().join("source");
     let (sender, stops) = mpsc::channel();
@@ -118,7 +133,7 @@ fn chunk_stays_if_the_cache_of_its_peer_hides_damage() {
 
     let victim = addresses[9];
     let intact = Ok(Some(chunks[9].clone()));
-    damage(&store, &chunks[9].data);
+    inflict(&store, &chunks[9]);
     let cached = source.requests().inspect(|store| store.chunk(&victim));
     assert_eq!(cached, intact);
     assert_eq!(puller.evict(vec![victim]), Ok(vec![victim]));

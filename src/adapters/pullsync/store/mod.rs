@@ -382,7 +382,11 @@ impl ChunkStore {
         let mut to = begin(&self.redb, Durability::Immediate)?;
         let done = apply(&mut Writing::new(&to))?;
         match done.commit {
-            Commit::Abort => to.abort()?,
+            Commit::Abort => {
+                to.abort()?;
+                // A repeated upload writes nothing, but is acknowledged as stored.
+                self.uncached.check_path().map_err(redb::Error::Io)?;
+            }
             Commit::Buffered => {
                 to.set_durability(Durability::None)?;
                 to.commit()?;
