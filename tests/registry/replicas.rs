@@ -66,6 +66,12 @@ fn added_nodes_take_part_and_converge() {
     for (name, calls, most, property) in [
         ("causal/logs", ("calls", 0), 4, "eventual_delivery"),
         ("pullsync/versions", ("calls", 1), 4, "eventual_replication"),
+        (
+            "pullsync/evictions",
+            ("events", 3),
+            4,
+            "eventual_replication",
+        ),
         ("counter/relay", ("writers", 1), 4, "convergence"),
     ] {
         let mut fewer_states = 0;

@@ -143,6 +143,10 @@ impl Pair for Tables {
     const SETUPS: &[&str] = &[EMPTY, FULL_LEAF, TWO_LEAVES];
     const KINDS: &[&str] = &["insert", "split", "merge", "move", "remove"];
     const STEPS: u8 = 3;
+    const RESTRICTIONS: &[&str] = &[
+        "a key is one byte, and the calls use a few adjacent keys",
+        "routes are inserted into one group, and moved only to a second",
+    ];
 
     fn new(setup: &str, is_rebuilt: bool) -> Self {
         let mut tables = Self {

@@ -148,6 +148,11 @@ impl Pair for Group {
     const SETUPS: &[&str] = &[DELIVERED, IN_FLIGHT, LIMITED];
     const KINDS: &[&str] = &["send", "receive", "restart"];
     const STEPS: u8 = 4;
+    const RESTRICTIONS: &[&str] = &[
+        "c only receives",
+        "only a restarts or loses its disk, and only once",
+        "the gaps of each member are checked against one peer",
+    ];
 
     fn new(setup: &str, reuses_incarnation: bool) -> Self {
         let limit = if setup == LIMITED { 1 } else { usize::MAX };
@@ -171,7 +176,6 @@ impl Pair for Group {
     }
 
     fn actions(&self) -> Vec<Action> {
-        // The last member only receives.
         let mut actions = vec![Action::Send { member: 0 }, Action::Send { member: 1 }];
         for member in 0..NAMES.len() {
             actions.extend((0..self.sent.len()).map(|message| Action::Receive { member, message }));

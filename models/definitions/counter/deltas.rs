@@ -169,7 +169,12 @@ impl Pair for Ring {
     const SETUPS: &[&str] = &["with one count at two replicas"];
     const KINDS: &[&str] = &["count", "pull", "restart"];
     const STEPS: u8 = 4;
-    const RESTRICTIONS: &[&str] = &["a delta arrives at once or never"];
+    const RESTRICTIONS: &[&str] = &[
+        "a delta arrives at once or never",
+        "b only increments one key and loses no delta, and c never counts",
+        "counts pass only from a to b, from b to c, and from c to a",
+        "only a restarts, and only once, with an empty disk or a backup of its first count",
+    ];
 
     fn new(_: &str, reuses_generation: bool) -> Self {
         let mut ring = Self {

@@ -210,7 +210,13 @@ fn evictions() -> Preset {
         &[("events", 3), ("preemptions", 0), ("replicas", 3), ("eviction_phases", 2)],
     )
     .full(&[("events", 4)])
-    .after("the nodes start with one chunk of a, which they have synced", |script| {
+    .after("the nodes start as peers of a, and have synced its one chunk", |script| {
+        // Only an uploader confirms an eviction, and in a larger ring, c is no peer of a.
+        if script.setup.size::<u8>("clones") == 0 {
+            for node in script.world().nodes().skip(1) {
+                script.take(Action::Join(A, node));
+            }
+        }
         script.take(At(A, Call::Upload(1)));
         script.settle();
     })

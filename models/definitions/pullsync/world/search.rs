@@ -89,20 +89,27 @@ impl Searched for Cluster {
     ];
 
     fn start(setup: &Setup) -> Vec<Self> {
-        let clones: u8 = setup.size("clones");
-        let nodes = (setup.size::<u8>("replicas") + clones).min(5);
         let mut cluster = Cluster::new(
-            nodes,
+            node_count(setup),
             setup.size("chunks"),
             setup.size("max_page"),
             setup.variant,
         );
         cluster.notices_late = setup.size::<u8>("connections") > 1;
         cluster.evicts_late = setup.size::<u8>("eviction_phases") > 1;
-        if clones > 0 {
+        if setup.size::<u8>("clones") > 0 {
             cluster = cluster.with_clone();
         }
         vec![cluster]
+    }
+
+    fn restrictions(setup: &Setup) -> Vec<String> {
+        match node_count(setup) {
+            ..=3 => Vec::new(),
+            count => vec![format!(
+                "the {count} nodes start in a ring, so not all of them are peers"
+            )],
+        }
     }
 
     fn protocol(&self, is_coarse: bool, actions: &mut Vec<Action>) {
@@ -138,4 +145,9 @@ impl Searched for Cluster {
         self.list_interruptions(actions);
         self.list_environment(actions);
     }
+}
+
+/// Returns the number of nodes, including a clone.
+fn node_count(setup: &Setup) -> u8 {
+    (setup.size::<u8>("replicas") + setup.size::<u8>("clones")).min(5)
 }
