@@ -10,8 +10,6 @@ pub const CHUNK_SIZE: usize = HASH_SIZE * BRANCHES;
 pub const SPAN_SIZE: usize = 8;
 /// Length of a signature, in bytes.
 pub const SIGNATURE_SIZE: usize = 65;
-/// Minimum length of a single-owner chunk's data, in bytes.
-pub const MIN_SOC_SIZE: usize = HASH_SIZE + SIGNATURE_SIZE + SPAN_SIZE;
 /// Length of a stamp, which authorizes the storage of a chunk, in bytes.
 pub const STAMP_SIZE: usize = HASH_SIZE + SIGNATURE_SIZE;
 /// Number of bins of a store; the greatest proximity order is one less.

@@ -132,11 +132,6 @@ impl<I: Ids> Store<I> {
         self.disk
     }
 
-    /// Returns the block that is being stored, if any.
-    pub fn storing(&self) -> Option<&Arc<Block<I>>> {
-        self.put.as_ref().map(|put| &put.block)
-    }
-
     /// Returns whether an announcement or a repair is in progress.
     pub fn is_exchanging(&self) -> bool {
         self.exchange.is_some()

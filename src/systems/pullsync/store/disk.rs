@@ -87,18 +87,7 @@ impl<S: Space> Disk<S> {
     /// Begins an epoch, as opening a cleanly closed store does. `id` must be random and nonzero.
     pub fn begin_epoch(&mut self, id: u64) {
         let cursors = (0..S::BINS).map(|bin| self.cursor(bin)).collect();
-        self.push_epoch(Epoch { id, cursors });
-    }
-
-    /// Begins an epoch in a store that was not closed cleanly. It may be a copy of a running store, which went on to
-    /// remove chunks whose IDs peers then sealed as holes. So the epoch vouches for no ID (spec 3.2).
-    pub fn begin_epoch_after_crash(&mut self, id: u64) {
-        let cursors = vec![0; S::BINS.into()];
-        self.push_epoch(Epoch { id, cursors });
-    }
-
-    fn push_epoch(&mut self, epoch: Epoch) {
-        self.epochs.push(epoch);
+        self.epochs.push(Epoch { id, cursors });
         let surplus = self.epochs.len().saturating_sub(EPOCHS);
         self.epochs.drain(..surplus);
     }
