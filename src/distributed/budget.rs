@@ -71,7 +71,7 @@ impl Budget {
         Some(Budget {
             room: disk::room(memory(setting.limits), setting.clock) / process.local_workers,
             is_limited: setting.limits.memory.is_some(),
-            max_in_memory: disk.max_in_memory,
+            max_in_memory: disk::max_in_memory(disk),
             processes: process.count,
         })
     }

@@ -20,7 +20,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use concord_search::bfs::{Explored, SearchContext};
-use concord_search::disk::{Disk, Identity, Reloading};
+use concord_search::disk::{self, Disk, Identity, Reloading};
 use concord_search::error::SearchError;
 use concord_search::fingerprint::Fingerprint;
 use concord_search::limits::Stop;
@@ -101,7 +101,7 @@ impl Process {
     /// checkpoint.
     #[must_use]
     pub fn disk(mut self, disk: &Disk) -> Self {
-        self.disk = Some(disk.below(&format!("process-{}", self.index)));
+        self.disk = Some(disk::below(disk, &format!("process-{}", self.index)));
         self
     }
 
@@ -122,7 +122,7 @@ impl Process {
     #[doc(hidden)]
     pub fn below(&self, name: &str) -> Self {
         Process {
-            disk: self.disk.as_ref().map(|disk| disk.below(name)),
+            disk: self.disk.as_ref().map(|disk| disk::below(disk, name)),
             ..self.clone()
         }
     }
@@ -213,7 +213,7 @@ pub fn has_begun(
     process.attend(|| {
         // This exchange must come first, so that a process with another search gets a clear error.
         search::agree_on_search(process, setting, identity)?;
-        process.any(disk.has_begun(identity))
+        process.any(disk::has_begun(disk, identity))
     })
 }
 

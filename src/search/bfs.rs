@@ -39,6 +39,8 @@ pub struct Explored {
     pub bits: PackedBits,
     /// For each property, the first state that violates an `always`, satisfies a `sometimes`, or triggers a `leads_to`.
     pub found: Vec<Option<u32>>,
+    /// The examples that the lookahead has found, if it has discarded its graph.
+    pub(crate) examples: Vec<Example>,
     pub ahead: LookaheadResults,
     pub transitions: u64,
     /// The number of transitions that an in-memory search has followed, without those that only the lookahead took.
@@ -57,6 +59,14 @@ pub struct Explored {
     pub notices: Vec<Notice>,
 }
 
+/// A path to a state that satisfies `sometimes` properties. It need not be a shortest one.
+pub(crate) struct Example {
+    /// The bit mask of those properties.
+    pub(crate) settles: u64,
+    /// The index of the initial state, and then that of each transition.
+    pub(crate) indices: Vec<u32>,
+}
+
 impl Explored {
     /// Creates the result of a search that has not explored any state yet.
     pub fn new(compiled: &CompiledProperties) -> Self {
@@ -68,6 +78,7 @@ impl Explored {
             instances: Vec::new(),
             bits: PackedBits::of(compiled.live()),
             found: vec![None; compiled.claims.len()],
+            examples: Vec::new(),
             ahead: LookaheadResults::default(),
             transitions: 0,
             followed: 0,
@@ -89,6 +100,32 @@ impl Explored {
     /// Returns the depth of the deepest state found.
     pub fn depth(&self) -> usize {
         self.layers.len().saturating_sub(1)
+    }
+
+    /// Returns a path to a state that decides the safety property at `index`, in the form of [`Ancestry::path_to`]. It is
+    /// a shortest one, unless only the lookahead has found such a state. Its states then have no ids.
+    pub fn path_to_decision(
+        &self,
+        compiled: &CompiledProperties,
+        index: usize,
+    ) -> Option<Vec<(u32, u32)>> {
+        if let Some(state) = self.found[index] {
+            return Some(self.ancestry.path_to(state));
+        }
+        let example = self.example(compiled, index)?;
+        Some(Vec::from_iter(
+            example.indices.iter().map(|step| (*step, UNKNOWN)),
+        ))
+    }
+
+    /// Returns whether a state has decided the safety property at `index`.
+    pub fn is_decided(&self, compiled: &CompiledProperties, index: usize) -> bool {
+        self.found[index].is_some() || self.example(compiled, index).is_some()
+    }
+
+    fn example(&self, compiled: &CompiledProperties, index: usize) -> Option<&Example> {
+        let mask = compiled.claims[index].mask();
+        self.examples.iter().find(|it| it.settles & mask != 0)
     }
 
     /// Returns whether exactly the states of the last layer are unexpanded.

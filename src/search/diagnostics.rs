@@ -13,7 +13,6 @@ use crate::restriction::Restriction;
 type Bounds = serde_json::Map<String, Value>;
 
 /// Audits the code behind a model before any verdict, and explains why its search does not finish.
-#[doc(hidden)]
 pub trait Diagnostics: Send + Sync {
     /// Calls `replay`, which takes the steps of a counterexample, so that the next audit covers them.
     fn trace(&self, replay: &dyn Fn());
@@ -50,7 +49,6 @@ pub trait Diagnostics: Send + Sync {
 }
 
 /// The coverage of a passed audit.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditReport {
     /// A one-line summary.
@@ -60,7 +58,6 @@ pub struct AuditReport {
 }
 
 /// The audit that a run still needs, and the hint if it has not finished.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Diagnosis {
     /// The distinct diagnostics of the run's models. A deeper search may have built a second model.

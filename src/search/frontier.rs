@@ -137,8 +137,6 @@ pub struct LookaheadResults {
     pub states: usize,
     /// The number of states that are found but not expanded.
     pub(crate) unexpanded: usize,
-    /// The bits of the satisfied `sometimes` properties, if there is no graph that leads to their states.
-    pub reached: u64,
     /// Whether the search cannot go on without the graph that it has discarded.
     pub(crate) needs_second_pass: bool,
 }

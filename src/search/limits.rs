@@ -45,7 +45,7 @@ impl Default for Limits {
 
 impl Limits {
     /// Returns the effective maximum number of states, which the range of ids also limits.
-    #[doc(hidden)]
+    #[must_use]
     pub fn state_limit(&self) -> usize {
         self.max_states.unwrap_or(MAX_STATES).min(MAX_STATES)
     }
@@ -126,7 +126,6 @@ pub enum Notice {
 }
 
 /// A confirmed counterexample of a run that has not ended.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Provisional {
     /// The violation in one sentence.
@@ -143,9 +142,10 @@ impl fmt::Display for Notice {
             Notice::Resumed { states, depth } => {
                 write!(f, "resumed at depth {depth} with {states} states")
             }
-            Notice::LivenessGivenUp => {
-                f.write_str("not enough memory to check liveness; safety is still checked")
-            }
+            Notice::LivenessGivenUp => f.write_str(
+                "not enough memory to check liveness; safety is still checked, and can pass alone with \
+                 `--safety-only` or `Check::safety_only`",
+            ),
             Notice::MemoizationGivenUp => {
                 f.write_str("memoization needs more memory, so the search starts again without it")
             }
@@ -199,7 +199,6 @@ pub trait Observer {
     fn finished(&self, _assurance: &Assurance) {}
 
     /// Keeps the diagnosis of a run, to complete it before any verdict is shown, or returns it for the run to complete.
-    #[doc(hidden)]
     fn defer(&self, diagnosis: Diagnosis) -> Option<Diagnosis> {
         Some(diagnosis)
     }

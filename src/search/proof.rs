@@ -111,7 +111,6 @@ impl fmt::Display for Induction {
 }
 
 /// The state of an attempt to prove properties.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Attempt {
     /// The attempt is undecided after this much time.
@@ -123,7 +122,6 @@ pub enum Attempt {
 }
 
 /// Proves properties of one model under its current bounds.
-#[doc(hidden)]
 pub trait Prover: Send + Sync {
     /// Continues the attempt to prove these properties, until it is decided or has taken `total` time. The attempt
     /// fails after `max_iterations`, which do not depend on the machine.

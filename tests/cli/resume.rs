@@ -113,7 +113,9 @@ fn liveness_over_the_memory_limit_is_skipped_and_safety_continues() {
         .split_once("not enough memory to check liveness")
         .unwrap_or_default();
     assert!(
-        ran.code == 3 && later.contains("the files have reached their maximum size"),
+        ran.code == 3
+            && later.contains("--safety-only")
+            && later.contains("the files have reached their maximum size"),
         "{ran:?}"
     );
 }

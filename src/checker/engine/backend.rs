@@ -2,7 +2,7 @@
 
 #[cfg(feature = "distributed")]
 use concord_distributed::Process;
-use concord_search::disk::Disk;
+use concord_search::disk::{self, Disk};
 use concord_search::error::SearchError;
 
 /// The search backend: in memory, on disk or distributed.
@@ -51,7 +51,7 @@ impl Backend {
     pub(crate) fn below(&self, name: &str) -> Self {
         match self {
             Backend::Memory => Backend::Memory,
-            Backend::Disk(disk) => Backend::Disk(disk.below(name)),
+            Backend::Disk(disk) => Backend::Disk(disk::below(disk, name)),
             #[cfg(feature = "distributed")]
             Backend::Distributed(process) => Backend::Distributed(process.below(name)),
         }

@@ -587,7 +587,7 @@ impl<M: Model + 'static> Check<M> {
     /// Finds the depth and the shortest examples of a pass of any size, which takes more time and memory.
     ///
     /// A safety check of an unmemoized model may otherwise discard its graph after a million states. If it passes, it
-    /// has no [depth](Checked::depth), and only the examples among its first thousand states. If it finds a violation,
+    /// has no [depth](Checked::depth), and its examples need not be the shortest. If it finds a violation,
     /// it starts again breadth first, and [says so](Progress::restarts). This option changes no verdict, count or
     /// counterexample. A check with a limit always keeps its graph, and so does the command.
     ///

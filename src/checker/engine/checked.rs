@@ -152,8 +152,8 @@ impl<M: Model> Checked<M> {
 
     /// Returns a property's counterexample, or the example of a reached `sometimes`. A path without a cycle is a
     /// shortest one, except for an example that a random walk has found after a
-    /// [pair invariant](Assurance::proof) has verified the properties. A pass without a [depth](Checked::depth) has
-    /// only the examples among its first thousand states.
+    /// [pair invariant](Assurance::proof) has verified the properties. An example of a pass without a
+    /// [depth](Checked::depth) may be longer too, and may depend on the threads.
     ///
     /// # Panics
     ///

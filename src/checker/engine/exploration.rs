@@ -125,7 +125,7 @@ impl Exploration<'_> {
         let identity = identity(self.model, self.job);
         match backend {
             Backend::Memory => Ok(false),
-            Backend::Disk(disk) => Ok(disk.has_begun(&identity)),
+            Backend::Disk(disk) => Ok(disk::has_begun(disk, &identity)),
             #[cfg(feature = "distributed")]
             Backend::Distributed(process) => {
                 distributed::has_begun(process, self.setting, &identity)

@@ -399,13 +399,6 @@ impl Phases<'_> {
             && !findings.has_violation()
         {
             findings.has_depth = false;
-            for (finding, found) in findings.properties.iter_mut().zip(&explored.found) {
-                if found.is_some_and(|id| id as usize >= self.speculation.breadth_first_states()) {
-                    finding
-                        .path
-                        .take_if(|_| finding.verdict == Verdict::Reached);
-                }
-            }
         }
         if has_diverged && model.guard.is_none() {
             findings.fail(DIVERGED.to_owned());
@@ -487,14 +480,13 @@ impl Phases<'_> {
             };
             answer?
         } else {
-            explored.found[index].map(|id| Lasso {
-                stem: explored.ancestry.path_to(id),
+            let stem = explored.path_to_decision(&model.compiled, index);
+            stem.map(|stem| Lasso {
+                stem,
                 cycle: Vec::new(),
             })
         };
         let Lasso { stem, cycle } = match found {
-            // The lookahead has seen a state that decides the property, but there is no path to it.
-            None if explored.ahead.reached & mask != 0 => return Ok(finding(if_found)),
             None if explored.complete => return Ok(finding(otherwise)),
             None => return Ok(finding(Verdict::Unknown)),
             Some(_) if if_found == Verdict::Reached && !self.search.wants_examples => {

@@ -59,8 +59,7 @@ pub(super) fn of_search(model: &Description<'_>, explored: &Explored, run: &Run)
         omissions.push(Omission::new("no_change", message));
     }
     omissions.extend(unwitnessed(model, run, &|index| {
-        let is_ahead = explored.ahead.reached & model.compiled.claims[index].mask() != 0;
-        explored.found[index].is_none() && !is_ahead
+        !explored.is_decided(&model.compiled, index)
     }));
     let declared = model.model.declared();
     omissions.extend(declared.map_or_else(Vec::new, Declared::omissions));

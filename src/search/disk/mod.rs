@@ -34,8 +34,7 @@ pub struct Disk {
     /// The number of the directory's last components that concord has added to the user's path.
     subfolders: usize,
     max_bytes: u64,
-    #[doc(hidden)]
-    pub max_in_memory: usize,
+    max_in_memory: usize,
 }
 
 impl Disk {
@@ -83,28 +82,28 @@ impl Disk {
     }
 
     /// Returns whether the files outlast the search, so that it can be resumed.
-    #[doc(hidden)]
+    #[must_use]
     pub fn is_checkpoint(&self) -> bool {
         self.directory.is_some()
     }
+}
 
-    /// Returns whether the checkpoint directory already has files of the search with this identity.
-    #[doc(hidden)]
-    pub fn has_begun(&self, identity: &Identity) -> bool {
-        let directory = self.directory.as_ref();
-        directory.is_some_and(|it| it.join(identity.directory()).exists())
-    }
+/// Returns the number of fingerprints at which a search [spills](Disk::spill_at) them.
+pub fn max_in_memory(disk: &Disk) -> usize {
+    disk.max_in_memory
+}
 
-    /// Returns these settings with the subdirectory `name`, for a follow-up search of the same model.
-    #[doc(hidden)]
-    pub fn below(&self, name: &str) -> Self {
-        Disk {
-            directory: self
-                .directory
-                .as_ref()
-                .map(|directory| directory.join(name)),
-            subfolders: self.subfolders + 1,
-            ..*self
-        }
+/// Returns whether the checkpoint directory already has files of the search with this identity.
+pub fn has_begun(disk: &Disk, identity: &Identity) -> bool {
+    let directory = disk.directory.as_ref();
+    directory.is_some_and(|it| it.join(identity.directory()).exists())
+}
+
+/// Returns the settings of `disk` with the subdirectory `name`, for a follow-up search of the same model.
+pub fn below(disk: &Disk, name: &str) -> Disk {
+    Disk {
+        directory: disk.directory.as_ref().map(|it| it.join(name)),
+        subfolders: disk.subfolders + 1,
+        ..*disk
     }
 }

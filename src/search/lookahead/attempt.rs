@@ -73,8 +73,9 @@ fn search<'a>(
         ..*setting
     };
     let mut frontier = Lookahead::new(model, expander, setting, speculation);
-    let first = bfs::explore(&mut frontier, &first_setting, None);
+    let mut first = bfs::explore(&mut frontier, &first_setting, None);
     if !first.ahead.needs_second_pass || first.stop.is_some() {
+        first.examples = frontier.examples();
         return first;
     }
     drop(first);

@@ -5,6 +5,8 @@ use std::any::Any;
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 
+use super::trail::Trail;
+
 /// The depth from which a descent is abandoned between turns. It may be endless, and its states may grow with it.
 const MAX_RESUMED_DEPTH: u32 = 256;
 
@@ -17,6 +19,8 @@ pub(super) struct Leaf<S> {
     pub(super) node: u32,
     /// The length of the path on which the state was found.
     pub(super) depth: u32,
+    /// That path, if the search still needed an example then.
+    pub(super) trail: Trail,
 }
 
 /// A state of the model, in the form that it has between turns.
@@ -30,6 +34,7 @@ impl<S: Any + Send> Leaf<S> {
             settles: self.settles,
             node: self.node,
             depth: self.depth,
+            trail: self.trail,
         }
     }
 

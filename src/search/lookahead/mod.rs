@@ -6,8 +6,9 @@
 //! frontier. When it reaches an unexpanded state, that state is expanded on demand, followed by a bounded number of
 //! depth-first expansions.
 //!
-//! A pass needs the graph only for its depth and its examples. If the caller can do without them, the lookahead discards
-//! a large graph, and finishes the search alone. A violation then takes a second pass, which the observer is told of.
+//! A pass needs the graph only for its depth and its shortest examples. If the caller can do without them, the lookahead
+//! discards a large graph, and finishes the search alone. An example is then the path on which it found the state. A
+//! violation takes a second pass, which the observer is told of.
 
 mod attempt;
 mod graph;
@@ -18,6 +19,7 @@ mod recorder;
 mod row;
 mod speculation;
 mod sweep;
+mod trail;
 mod turn;
 mod watchdog;
 
@@ -25,7 +27,7 @@ use std::iter::Flatten;
 use std::sync::Mutex;
 use std::vec;
 
-use super::bfs::SearchContext;
+use super::bfs::{Example, SearchContext};
 use super::fairness::Instance;
 use super::frontier::{Detail, Frontier, LookaheadResults, Steps};
 use super::limits::{Clock, Stop};
@@ -148,6 +150,26 @@ impl<'a> Lookahead<'a> {
         self.setting.compiled.invariants & !self.open != 0
     }
 
+    /// Returns the bits of the properties that have no example yet, if the search may come to lack its graph.
+    fn traced(&self) -> u64 {
+        if self.is_second_pass || !self.speculation.may_discard_graph(usize::MAX) {
+            return 0;
+        }
+        self.open & !self.setting.compiled.invariants & !self.graph.settled()
+    }
+
+    /// Returns the examples to which no graph leads any longer.
+    fn examples(&self) -> Vec<Example> {
+        if self.sweep.is_none() {
+            return Vec::new();
+        }
+        let examples = self.recorders.iter().flat_map(|it| &it.examples);
+        Vec::from_iter(examples.map(|(settles, trail)| Example {
+            settles: *settles,
+            indices: trail.indices(),
+        }))
+    }
+
     fn has_run_away(&self) -> bool {
         self.watchdog.as_ref().is_some_and(Watchdog::has_fired)
     }
@@ -169,6 +191,7 @@ impl<'a> Lookahead<'a> {
             watchdog.begin_turn(self.graph.len(), clock.elapsed());
         }
         let turn = Turn {
+            traced: self.traced(),
             clock,
             nodes: &self.nodes,
             leaves: Mutex::new(&mut self.leaves),
@@ -348,12 +371,10 @@ impl Frontier for Lookahead<'_> {
     }
 
     fn ahead(&self) -> LookaheadResults {
-        let examples = self.graph.settled() & !self.setting.compiled.invariants;
         LookaheadResults {
             is_used: true,
             states: self.graph.ahead(),
             unexpanded: self.leaves.len(),
-            reached: if self.sweep.is_some() { examples } else { 0 },
             needs_second_pass: self.needs_second_pass(),
         }
     }

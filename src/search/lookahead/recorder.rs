@@ -5,6 +5,7 @@ use std::ops::Range;
 use super::nodes::Nodes;
 use super::pages::new_page;
 use super::row;
+use super::trail::Trail;
 use crate::limits::Stop;
 use crate::numbers::NONE;
 
@@ -22,6 +23,8 @@ pub(super) struct Recorder {
     /// The number of newly found states. `settled` is the mask of the properties that any of them decides.
     pub(super) found: usize,
     pub(super) settled: u64,
+    /// The path to this thread's first example of each property, with the mask of the properties that it decides.
+    pub(super) examples: Vec<(u64, Trail)>,
     pub(super) tally: Vec<u64>,
     pub(super) cut: u64,
     /// The limit that has ended this thread's turn.
@@ -113,6 +116,16 @@ impl Recorder {
         if self.keeps_rows {
             self.states.push((node, settles, self.targets.len()));
         }
+    }
+
+    /// Notes the properties that a new state decides, and keeps its path if it is the first example of one in `traced`.
+    #[inline]
+    pub(super) fn settle(&mut self, settles: u64, traced: u64, trail: &Trail) {
+        let first = settles & traced & !self.settled;
+        if first != 0 {
+            self.examples.push((first, trail.clone()));
+        }
+        self.settled |= settles;
     }
 
     /// Looks up or inserts the successors that may be new, and appends the results to `new`.

@@ -35,7 +35,7 @@ impl Speculation {
     }
 
     /// Returns the number of states after which the lookahead starts.
-    pub fn breadth_first_states(&self) -> usize {
+    pub(super) fn breadth_first_states(&self) -> usize {
         if self.is_early {
             MIN_STATES / 64
         } else {

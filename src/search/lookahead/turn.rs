@@ -9,6 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use super::leaves::{AnyState, Leaf, Leaves};
 use super::nodes::Nodes;
 use super::recorder::Recorder;
+use super::trail::Trail;
 use super::watchdog::Watchdog;
 use crate::audit;
 use crate::defects::{Defect, has};
@@ -50,6 +51,8 @@ pub(super) struct Turn<'a> {
     pub(super) budget: AtomicIsize,
     pub(super) invariants: u64,
     pub(super) open: u64,
+    /// The bits of the properties that still need an example. While there are any, each state has a [`Trail`].
+    pub(super) traced: u64,
     /// Present only in speculative turns, which have no roots.
     pub(super) watchdog: Option<&'a Watchdog>,
 }
@@ -104,12 +107,13 @@ pub(super) trait Descend: Sync {
 impl<M: StateSpace<State: 'static>> Descend for M {
     fn initial_leaves(&self, open: u64) -> Vec<Leaf<AnyState>> {
         let mut leaves = Vec::new();
-        for state in self.initial() {
+        for (index, state) in (0..).zip(self.initial()) {
             leaves.push(Leaf {
                 fingerprint: self.transient_fingerprint(&state),
                 settles: self.evaluate(&state, open),
                 node: NONE,
                 depth: 0,
+                trail: Trail::default().then(index),
                 state: Box::new(state) as AnyState,
             });
         }
@@ -149,7 +153,7 @@ impl<M: StateSpace<State: 'static>> Descend for M {
                 let Some(leaf) = stack.last() else {
                     break;
                 };
-                expand(*self, leaf, recorder, &mut actions, &mut successors);
+                expand(*self, leaf, turn, recorder, &mut actions, &mut successors);
                 recorder.end_state(leaf.node, leaf.settles);
                 stack.truncate(stack.len() - 1);
             }
@@ -164,7 +168,7 @@ impl<M: StateSpace<State: 'static>> Descend for M {
                 let leaf = &mut successors[last];
                 leaf.node = node;
                 leaf.settles = evaluate(*self, &leaf.state, turn);
-                recorder.settled |= leaf.settles;
+                recorder.settle(leaf.settles, turn.traced, &leaf.trail);
                 if let Some(leaf) = successors.pop() {
                     stack.push(leaf);
                 }
@@ -186,6 +190,7 @@ impl<M: StateSpace<State: 'static>> Descend for M {
 fn expand<M: StateSpace>(
     space: M,
     parent: &Leaf<M::State>,
+    turn: &Turn<'_>,
     recorder: &mut Recorder,
     actions: &mut Vec<M::Action>,
     successors: &mut Vec<Leaf<M::State>>,
@@ -202,17 +207,24 @@ fn expand<M: StateSpace>(
                 return;
             }
             recorder.tally[usize::from(kind)] += 1;
+            let index = (recorder.calls - before) as u32;
             let fingerprint = space.transient_fingerprint(&next);
             if fingerprint == parent.fingerprint {
                 space.compare_with_parent(&parent.state, &next);
                 recorder.push_self_loop(parent.node);
             } else if recorder.push(fingerprint) {
+                let trail = if turn.traced == 0 {
+                    Trail::default()
+                } else {
+                    parent.trail.then(index)
+                };
                 successors.push(Leaf {
                     state: next,
                     fingerprint,
                     settles: 0,
                     node: NONE,
                     depth: parent.depth + 1,
+                    trail,
                 });
             }
         },

@@ -6,7 +6,6 @@
 mod bounds;
 mod changes;
 mod debug;
-#[doc(hidden)]
 pub mod escape;
 mod patch;
 mod selection;
@@ -19,34 +18,19 @@ use std::fmt::Debug;
 
 use serde_json::{Map, Value};
 
-#[doc(hidden)]
 pub use bounds::{bound, bounds};
-#[doc(hidden)]
-pub use changes::edits;
-#[doc(hidden)]
-pub use changes::first_changes;
-pub use changes::{changes, compact, lines, short};
-#[doc(hidden)]
-pub use debug::groups;
-#[doc(hidden)]
-pub use debug::typed;
+pub use changes::{changes, compact, edits, first_changes, lines, short};
+pub use debug::{groups, typed};
 pub use escape::{visible, visible_lines};
-pub use patch::{apply, patch};
-#[doc(hidden)]
-pub use patch::{nulls, set_null};
-#[doc(hidden)]
+pub use patch::{apply, nulls, patch, set_null};
 pub use selection::Selection;
-#[doc(hidden)]
 pub use sort::sorted_by_key;
 
 /// The key that holds the name of a struct or enum variant.
-#[doc(hidden)]
 pub const NAME: &str = "is";
 /// The key of a cluster's undelivered messages, whose positions have no meaning.
-#[doc(hidden)]
 pub const IN_FLIGHT: &str = "in flight";
 /// The text that is displayed in place of a stopped node's memory.
-#[doc(hidden)]
 pub const LOST: &str = "(lost)";
 
 thread_local! {
@@ -78,7 +62,6 @@ pub fn lossless(render: impl FnOnce() -> Value) -> Value {
 }
 
 /// Returns whether this thread is inside [`lossless`].
-#[doc(hidden)]
 pub fn is_lossless() -> bool {
     IS_LOSSLESS.get()
 }
@@ -187,7 +170,6 @@ fn object<K: Into<String>>(fields: impl IntoIterator<Item = (K, Value)>) -> Valu
 }
 
 /// Builds an object by insertion. `collect` would compile a sort for each type of iterator.
-#[doc(hidden)]
 pub fn object_of<K: Into<String>>(fields: impl Iterator<Item = (K, Value)>) -> Value {
     let mut object = Map::new();
     object.extend(fields.map(|(name, value)| (name.into(), value)));
@@ -199,7 +181,6 @@ fn is_kept(value: &Value) -> bool {
 }
 
 /// Returns whether a value is null or an empty collection.
-#[doc(hidden)]
 pub fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
@@ -226,12 +207,10 @@ pub fn cut(mut text: String, most: usize) -> String {
 }
 
 /// The maximum number of columns of the lines that qualify a verdict.
-#[doc(hidden)]
 pub const MAX_COLUMNS: usize = 100;
 
 /// Wraps a line at `width` columns, after a semicolon if possible, so that a search of the output finds each item of a
 /// list. Further lines are indented by two more spaces than the first.
-#[doc(hidden)]
 #[must_use]
 #[cold]
 pub fn wrap_list(line: &str, width: usize) -> String {

@@ -92,6 +92,20 @@ fn breadth_first(check: Check<Maze>) -> Checked<Maze> {
     check.breadth_first().max_states(usize::MAX).run()
 }
 
+/// Returns whether the property "far" has a path, after asserting that it leads from an initial room to a far one.
+fn has_far_example(checked: &Checked<Maze>) -> bool {
+    let Some(path) = checked.path("far") else {
+        return false;
+    };
+    assert!(path.start.path.is_empty());
+    let (_, last) = path.steps.last().unwrap();
+    assert_eq!(
+        (last.number % 400, last.path.len()),
+        (399, path.steps.len())
+    );
+    true
+}
+
 #[test]
 fn lookahead_matches_breadth_first_counts_depth_and_paths() {
     start_lookahead_early();
@@ -155,7 +169,9 @@ fn search_without_a_graph_matches_breadth_first_under_each_limit() {
                 expected.depth().filter(|_| !may_lack_graph)
             );
             let example = |checked: &Checked<Maze>| format!("{:?}", checked.path("far"));
-            if !may_lack_graph || checked.path("far").is_some() {
+            if may_lack_graph {
+                assert_eq!(has_far_example(&checked), has_far_example(&expected));
+            } else {
                 assert_eq!(example(&checked), example(&expected));
             }
             outcomes.insert(format!("{:?}", checked.verdict("safe")));
@@ -165,7 +181,7 @@ fn search_without_a_graph_matches_breadth_first_under_each_limit() {
 }
 
 #[test]
-fn only_a_pass_without_a_graph_lacks_its_depth_and_distant_examples() {
+fn pass_without_a_graph_lacks_its_depth_but_not_its_examples() {
     start_lookahead_early();
     let has_graph = |configure: fn(Check<Maze>) -> Check<Maze>| {
         let maze = Maze {
@@ -182,7 +198,7 @@ fn only_a_pass_without_a_graph_lacks_its_depth_and_distant_examples() {
         checked.assert_holds();
         assert!(checked.path("safe").is_none());
         assert_eq!(checked.steps("near"), Some(1));
-        assert_eq!(checked.path("far").is_some(), checked.depth().is_some());
+        assert!(has_far_example(&checked));
         assert_eq!(expansions(), before);
         checked.depth().is_some()
     };
@@ -211,6 +227,7 @@ fn depth_first_keeps_counts_verdicts_and_counterexamples() {
                 it.states(),
                 it.transitions(),
                 verdicts,
+                has_far_example(it),
                 it.counterexample("safe").cloned(),
             )
         };

@@ -173,6 +173,31 @@ fn violation_that_the_second_pass_misses_fails_the_check() {
 }
 
 #[test]
+fn pass_without_a_graph_has_the_path_to_each_late_example() {
+    const WORDS: [&str; 5] = ["aaaaaaaa", "abbcbbbc", "bcabcabc", "cbacbacb", "cccccccc"];
+    start_lookahead_early();
+    for threads in 1..=3 {
+        let tree = Tree {
+            // The first action is disabled in some states, so positions and enabled transitions differ.
+            step: |word, letter| append(word, letter, 8).filter(|it| !it.ends_with("bba")),
+            steps: Arc::default(),
+        };
+        let mut check = Check::new(tree).always("safe", |_, _| true);
+        for example in WORDS {
+            check = check.sometimes(example, move |_, word| word == example);
+        }
+        let checked = check.threads(threads).run();
+        checked.assert_holds();
+        assert_eq!(checked.depth(), None);
+        for example in WORDS {
+            let steps = &checked.path(example).unwrap().steps;
+            let letters = String::from_iter(steps.iter().map(|(letter, _)| letter));
+            assert_eq!(letters, example);
+        }
+    }
+}
+
+#[test]
 fn result_does_not_own_the_model() {
     start_lookahead_early();
     let steps = Arc::default();
