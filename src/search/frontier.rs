@@ -6,6 +6,7 @@ use std::fmt::Debug;
 use super::fairness::Instance;
 use super::fingerprint::Fingerprint;
 use super::limits::{Clock, Stop};
+use super::successor::Origin;
 use super::visited::{UNKNOWN, Visited};
 
 /// The maximum number of states in a *piece*: a chunk of a breadth-first layer that one thread expands at once.
@@ -34,19 +35,20 @@ pub trait StateSpace: Copy + Send + Sync {
     ) -> u64;
 
     /// Audits and expands a state like [`StateSpace::audit`] and [`StateSpace::steps`], for a caller that needs only
-    /// the kind of each action.
+    /// the kind and the position of each action.
     fn audited_steps(
         self,
         state: &Self::State,
         buffer: &mut Vec<Self::Action>,
         repeats: usize,
-        mut each: impl FnMut(u16, Self::State),
+        mut each: impl FnMut(u16, u32, Self::State),
     ) -> u64 {
         if repeats > 0 {
             self.audit(state, repeats);
         }
         self.steps(state, buffer, |action, next| {
-            each(self.classify(state, action).0, next)
+            let position = action.map_or(u32::MAX, |(_, position)| position);
+            each(self.classify(state, action).0, position, next);
         })
     }
 
@@ -70,7 +72,11 @@ pub trait StateSpace: Copy + Send + Sync {
 
     /// Returns a 64-bit fingerprint for a search that neither saves nor sends it. One search must not mix it with
     /// [`StateSpace::fingerprint`].
-    fn transient_fingerprint(self, state: &Self::State) -> u64 {
+    fn transient_fingerprint(
+        self,
+        state: &Self::State,
+        _origin: Option<Origin<'_, Self::State>>,
+    ) -> u64 {
         self.fingerprint(state).low
     }
 

@@ -8,7 +8,7 @@
 use std::any::{Any, TypeId};
 use std::borrow::Borrow;
 use std::collections::hash_map::Entry;
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::mem::needs_drop;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -94,7 +94,7 @@ struct Shard(Mutex<HashMap<Fingerprint, Stored>>);
 
 type Stored = Box<dyn StoredValue>;
 
-trait StoredValue: Any + Debug + Send + Sync {
+pub(crate) trait StoredValue: Any + Debug + Send + Sync {
     fn copy(&self) -> Box<dyn StoredValue>;
 }
 
@@ -105,9 +105,21 @@ impl<T: Any + Clone + Debug + Send + Sync> StoredValue for T {
 }
 
 /// A type-erased reference to a value, which can be compared with a stored value or copied into the table.
-trait Probe: Debug {
+pub(crate) trait Probe: Debug {
     fn equals(&self, kept: &dyn Any) -> bool;
+
+    /// Writes the `Debug` text of the value that `kept` stands for.
+    fn write_kept(&self, kept: &dyn StoredValue, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        kept.fmt(f)
+    }
+
     fn keep(&self) -> Box<dyn StoredValue>;
+
+    /// Returns a form of the value that takes less memory, and more time to compare.
+    fn keep_compactly(&self) -> Box<dyn StoredValue> {
+        self.keep()
+    }
+
     /// Estimates the size of a kept copy.
     fn bytes(&self) -> usize;
 }
@@ -149,20 +161,21 @@ impl Identifier {
     where
         S: Hash + PartialEq + Debug + ToOwned<Owned: Any + Clone + Debug + Send + Sync> + ?Sized,
     {
-        self.identify_hashed(self.hashing.fingerprint(state), state)
+        self.identify_hashed(self.hashing.fingerprint(state), &state)
     }
 
     /// Returns the state's collision-free fingerprint like [`Identifier::identify`], given its raw hash under
     /// [`Identifier::hashing`].
     #[inline(always)]
-    pub(crate) fn identify_hashed<S>(&self, mut fingerprint: Fingerprint, state: &S) -> Fingerprint
-    where
-        S: Hash + PartialEq + Debug + ToOwned<Owned: Any + Clone + Debug + Send + Sync> + ?Sized,
-    {
+    pub(crate) fn identify_hashed(
+        &self,
+        mut fingerprint: Fingerprint,
+        state: &dyn Probe,
+    ) -> Fingerprint {
         if has(Defect::MergedStates) {
             fingerprint.low <<= 56;
         } else if fingerprint.low & self.mask.load(Ordering::Relaxed) == 0 {
-            return self.resolve(fingerprint, &state);
+            return self.resolve(fingerprint, state);
         }
         fingerprint
     }
@@ -251,9 +264,16 @@ impl Identifier {
             let mut shard = lock(&table.shards[(fingerprint.low >> 48) as usize % SHARDS].0);
             match shard.entry(fingerprint) {
                 Entry::Occupied(kept) if value.equals(&**kept.get()) => return fingerprint,
-                Entry::Occupied(kept) => self.collide(kept.get(), value),
+                Entry::Occupied(kept) => {
+                    let kept = fmt::from_fn(|f| value.write_kept(&**kept.get(), f));
+                    self.collide(&kept, value);
+                }
                 Entry::Vacant(entry) => {
-                    entry.insert(value.keep());
+                    entry.insert(if self.fills_budget() {
+                        value.keep_compactly()
+                    } else {
+                        value.keep()
+                    });
                     break;
                 }
             }
@@ -262,6 +282,11 @@ impl Identifier {
         }
         self.charge(table, value);
         fingerprint
+    }
+
+    /// Returns whether new values go into the budget for a user's states, whose filling is the peak of most searches' memory.
+    fn fills_budget(&self) -> bool {
+        matches!(self.quota, Quota::Bytes(_)) && !self.is_sampling() && !self.is_exact()
     }
 
     /// Counts a new value against the quota, and narrows the sample if that is spent.

@@ -50,6 +50,7 @@ pub mod sampling;
 pub mod signature;
 pub mod simulator;
 mod size;
+pub mod successor;
 pub mod time;
 pub(crate) mod values;
 pub mod visited;

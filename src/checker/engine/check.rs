@@ -105,7 +105,7 @@ impl<M: Model + 'static> Check<M> {
     /// Creates a check of the model's own properties, on one thread and without limits.
     ///
     /// For a [`Checkable`] model, use [`Check::declared`]. A [`Cluster`] is refused, because it needs [`Check::cluster`].
-    /// For an `ActorModel`, [`Check::actors`] is about four times as fast.
+    /// For an `ActorModel`, [`Check::actors`] is usually faster.
     #[must_use]
     pub fn new(model: M) -> Self {
         Self::with(Definition::plain(), model)

@@ -29,7 +29,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 /// The duration from which a restart or a faster way to search is worth a notice.
 const NOTABLE: Duration = Duration::from_secs(2);
 
-const USE_ACTORS: &str = "`Check::actors(model)` usually searches an `ActorModel` four times as fast as `Check::new(model)`";
+const USE_ACTORS: &str =
+    "`Check::actors(model)` usually searches an `ActorModel` faster than `Check::new(model)`";
 
 /// Adds the notices of a diagnosis to the findings, or replaces them after a failed audit, unless the observer takes that over.
 pub(super) fn apply_diagnosis(

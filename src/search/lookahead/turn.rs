@@ -2,6 +2,7 @@
 //! threads is a *turn*.
 
 use std::any::Any;
+use std::cell::OnceCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -16,6 +17,7 @@ use crate::defects::{Defect, has};
 use crate::frontier::StateSpace;
 use crate::limits::Clock;
 use crate::numbers::NONE;
+use crate::successor::Origin;
 
 /// The number of successors that are looked up together, so that their cache misses overlap. Large states come in
 /// smaller batches, which stay in the first-level cache with their heap memory.
@@ -109,7 +111,7 @@ impl<M: StateSpace<State: 'static>> Descend for M {
         let mut leaves = Vec::new();
         for (index, state) in (0..).zip(self.initial()) {
             leaves.push(Leaf {
-                fingerprint: self.transient_fingerprint(&state),
+                fingerprint: self.transient_fingerprint(&state, None),
                 settles: self.evaluate(&state, open),
                 node: NONE,
                 depth: 0,
@@ -197,18 +199,24 @@ fn expand<M: StateSpace>(
 ) {
     let repeats = audit::repeats(recorder.calls, recorder.expanded);
     let before = recorder.calls;
+    let copy = OnceCell::new();
     recorder.cut += space.audited_steps(
         &parent.state,
         actions,
         repeats,
         #[inline(always)]
-        |kind, next| {
+        |kind, position, next| {
             if has(Defect::SkippedSuccessor) && recorder.calls > before + 1 {
                 return;
             }
             recorder.tally[usize::from(kind)] += 1;
             let index = (recorder.calls - before) as u32;
-            let fingerprint = space.transient_fingerprint(&next);
+            let origin = Origin {
+                parent: &parent.state,
+                copy: &copy,
+                position,
+            };
+            let fingerprint = space.transient_fingerprint(&next, Some(origin));
             if fingerprint == parent.fingerprint {
                 space.compare_with_parent(&parent.state, &next);
                 recorder.push_self_loop(parent.node);

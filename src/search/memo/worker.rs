@@ -97,7 +97,8 @@ impl Worker {
         let hashed = self.hashes.iter().copied().zip(encoded);
         self.fingerprints.clear();
         if !is_symmetric && !context.checks_boundary {
-            let identify = |(hash, bytes)| Some(identifier.identify_hashed::<[u8]>(hash, bytes));
+            let identify =
+                |(hash, bytes): (_, &[u8])| Some(identifier.identify_hashed(hash, &bytes));
             self.fingerprints.extend(hashed.map(identify));
             return &self.fingerprints;
         }
@@ -113,7 +114,7 @@ impl Worker {
         let scratch = context.scratch(&mut self.scratch);
         for (at, (row, (hash, bytes))) in (0..).zip(rows.chunks_exact(width).zip(hashed)) {
             if visited.is_some_and(|visited| visited.find(hash) != UNKNOWN)
-                && identifier.identify_hashed(hash, bytes) == hash
+                && identifier.identify_hashed(hash, &bytes) == hash
             {
                 self.fingerprints.push(Some(hash));
                 continue;
@@ -127,7 +128,7 @@ impl Worker {
                     true => {
                         inspector.representative_fingerprint(context.decoder.decode(row, scratch))
                     }
-                    false => identifier.identify_hashed(hash, bytes),
+                    false => identifier.identify_hashed(hash, &bytes),
                 });
                 if visited.is_some() && cached.is_some() && context.opaque != 0 {
                     self.evaluated

@@ -28,6 +28,7 @@ use crate::invalid::{in_model, refuse};
 use crate::lookahead::Expander;
 use crate::memo::{Inspector, Memoized};
 use crate::pool::ThreadPool;
+use crate::successor::{LARGE, Origin, Successor};
 use crate::values::SMALL;
 
 /// A concretely typed model with its properties and settings. It implements [`DynModel`] and [`DynSearch`].
@@ -452,7 +453,7 @@ impl<M: Searchable> DynSearch for Typed<'_, M> {
             (None, Some(low)) if hashing == Hashing::default() => Fingerprint { low, high: 0 },
             _ => hashing.shared_fingerprint(state),
         };
-        of.states.identify_hashed(fingerprint, state)
+        of.states.identify_hashed(fingerprint, &state)
     }
 
     fn compare_with_parent(
@@ -763,7 +764,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
         state: &M::State,
         buffer: &mut Vec<M::Action>,
         repeats: usize,
-        mut each: impl FnMut(u16, M::State),
+        mut each: impl FnMut(u16, u32, M::State),
     ) -> u64 {
         if repeats > 1 {
             self.audit(state, repeats);
@@ -778,7 +779,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
             self.typed.confirm_actions(state, actions.as_slice());
         }
         let mut cut = 0;
-        for _ in 0..steps {
+        for position in 0..steps as u32 {
             let mut kind = None;
             let next = match actions.next() {
                 Some(action) if !needs_copy => {
@@ -793,7 +794,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
             };
             match kind {
                 // A step by copy has already tested the boundary.
-                Some(kind) if needs_copy || self.is_within(&next) => each(kind, next),
+                Some(kind) if needs_copy || self.is_within(&next) => each(kind, position, next),
                 _ => cut += 1,
             }
         }
@@ -828,11 +829,24 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
     }
 
     #[inline(always)]
-    fn transient_fingerprint(self, state: &M::State) -> u64 {
+    fn transient_fingerprint(self, state: &M::State, origin: Option<Origin<'_, M::State>>) -> u64 {
         let representative = self.searched_representative(state);
         let state = representative.as_ref().unwrap_or(state);
-        let hash = self.of.options.hashing.transient(state);
-        self.of.states.identify_hashed(hash, state).low
+        let hashing = self.of.options.hashing;
+        let hash = hashing.transient(state);
+        if const { size_of::<M::State>() > LARGE }
+            && representative.is_none()
+            && let Some(origin) = origin
+        {
+            let successor = Successor {
+                state,
+                origin,
+                hashing,
+                take: &|parent, position| self.successor(parent, &mut Vec::new(), position),
+            };
+            return self.of.states.identify_hashed(hash, &successor).low;
+        }
+        self.of.states.identify_hashed(hash, &state).low
     }
 
     #[inline(always)]

@@ -145,6 +145,59 @@ fn comparison<M: Searchable>(checked: &Checked<M>) -> Comparison {
 }
 
 #[test]
+fn large_state_that_is_kept_as_a_step_is_compared_and_shown() {
+    let checked = heavy(grid(20)).run();
+    assert_eq!(checked.states(), 21 * 21);
+    assert!(!checked.to_string().contains("`Hash`"), "{checked}");
+
+    let checked = heavy(with_distant_twin(20)).run();
+    assert_eq!(checked.steps("no twin"), Some(41));
+    assert_says(checked, "Point(15, 15, 0)\n  Point(15, 15, 1)");
+}
+
+#[test]
+fn large_siblings_share_one_kept_copy() {
+    static COPIES: AtomicUsize = AtomicUsize::new(0);
+
+    #[derive(Debug, Hash, PartialEq)]
+    struct Large([u32; 64]);
+    impl Clone for Large {
+        fn clone(&self) -> Self {
+            COPIES.fetch_add(1, Ordering::Relaxed);
+            Large(self.0)
+        }
+    }
+
+    struct Star;
+    impl Model for Star {
+        type State = Large;
+        type Action = u32;
+
+        fn init_states(&self) -> Vec<Large> {
+            vec![Large([0; _])]
+        }
+
+        fn actions(&self, state: &Large, targets: &mut Vec<u32>) {
+            if state.0[0] == 0 {
+                targets.extend(0..500);
+            }
+        }
+
+        // The first action is disabled, so an action's position differs from its index among the enabled ones.
+        fn next_state(&self, _: &Large, target: u32) -> Option<Large> {
+            (target > 0).then_some(Large([target.div_ceil(2); _]))
+        }
+    }
+    let checked = Check::new(Star).always("all", |_, _| true).run();
+    checked.assert_holds();
+    assert_eq!(
+        (checked.states(), comparison(&checked)),
+        (251, Comparison::Exact)
+    );
+    assert!(COPIES.load(Ordering::Relaxed) < 50);
+}
+
+#[test]
 #[ignore = "long"]
 fn successor_is_compared_with_its_parent_beyond_the_budget() {
     // On a line, every search has spent its budget before it reaches the twin.
