@@ -17,6 +17,7 @@ pub use concord_checker::engine::Judgement;
 pub use concord_checker::registry::{
     Budget, Named, Origin, Status, System, Variant, VariantOf, model_with,
 };
+pub use concord_checker::{cluster, processes};
 #[cfg(feature = "distributed")]
 pub use concord_distributed::Process;
 pub use concord_search::assurance::Comparison;
@@ -34,7 +35,3 @@ pub use concord_search::model::{
 pub use concord_search::progress::Estimate;
 pub use concord_search::proof::{Induction, Method, Proof};
 pub use concord_search::sampling::FindingGroup;
-// Without this copy, `cargo doc --no-deps` has no page for the trait that every model implements.
-#[doc(inline)]
-pub use concord_checker::stateright;
-pub use concord_checker::{cluster, processes};

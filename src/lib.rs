@@ -20,7 +20,10 @@ pub use concord_checker::engine::Walks;
 pub use concord_checker::petgraph;
 #[cfg(feature = "registry")]
 pub use concord_checker::registry::model;
-pub use concord_checker::{Check, Checked, crdt, laws, stateright};
+// Without `inline`, `cargo doc --no-deps` has no page for the trait that every model implements.
+#[doc(inline)]
+pub use concord_checker::stateright;
+pub use concord_checker::{Check, Checked, crdt, laws};
 #[cfg(feature = "cli")]
 pub use concord_cli::command;
 #[cfg(feature = "logs")]
@@ -67,8 +70,18 @@ pub mod systems {
     pub use {
         concord_broadcast as broadcast, concord_catalog as catalog, concord_causal as causal,
         concord_counter as counter, concord_merkle as merkle, concord_pullsync as pullsync,
-        concord_stats as stats, concord_trace as replay,
+        concord_stats as stats,
     };
+
+    /// The verdicts on the systems' traces, and the parts of a trace that their interpreters read and return.
+    ///
+    /// Each system's module `replay` checks its own traces. `docs/spec/traces.md` defines the format.
+    pub mod replay {
+        pub use concord_trace::{
+            Answer, Args, Defect, Divergence, Exact, Flaw, Integer, Interpreter, Missing, Outcome,
+            Reference, Replayed, Vocabulary, replay,
+        };
+    }
 }
 
 /// The models that check the six built-in [`systems`].

@@ -95,8 +95,6 @@ mod table;
 mod timer_coverage;
 mod zone;
 
-pub use concord_checker::engine::Walks;
-pub use concord_search::proof::Method;
 pub use connections::{Connection, ConnectionEvent};
 pub use context::Context;
 pub use node::{Key, Node};

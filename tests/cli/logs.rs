@@ -4,8 +4,9 @@ use std::fs;
 use std::io::{Cursor, Write};
 
 use concord::models::SYSTEMS;
-use concord::systems::replay::{Live, Outcome, Reference, Replayed};
+use concord::systems::replay::{Outcome, Reference, Replayed};
 use concord_checker::registry::System;
+use concord_trace::Live;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::Value;

@@ -6,8 +6,9 @@ use std::env;
 use std::process::{Command, Stdio};
 
 use concord::Check;
+use concord::Walks;
 use concord::crdt::{Convergence, Replicated};
-use concord::node::{Context, Node, Nodes, Scenario, Walks};
+use concord::node::{Context, Node, Nodes, Scenario};
 
 use super::{number, option, seeds};
 use support::cpu::CpuTime;

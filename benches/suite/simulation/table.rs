@@ -4,7 +4,7 @@ use std::array;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use concord::node::Walks;
+use concord::Walks;
 
 use super::controls::{self, MAX_STEPS, held, timed};
 use super::protocol::{Bug, Protocol};

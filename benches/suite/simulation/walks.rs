@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use concord::Check;
-use concord::node::{Context, Model, Node, Nodes, Operation, Scenario, Walks};
+use concord::Walks;
+use concord::node::{Context, Model, Node, Nodes, Operation, Scenario};
 
 use super::controls::MAX_STEPS;
 use super::protocol::{Bug, NODES, Protocol, Reply, Step, Timer, is_safe};

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result, anyhow};
 use clap::{Args, Subcommand};
 use concord_cli::{Console, exit};
+use concord_trace::{Answer, Args};
 use serde_json::{Map, Value, json};
 
 use super::descriptors::Demand;
@@ -21,7 +22,6 @@ use crate::adapters::causal::{
 };
 use crate::systems::causal::trace::{self, Asked, Look};
 use crate::systems::causal::{Group, Name, Settings};
-use crate::systems::replay::{self, Answer};
 
 /// The maximum size of all names in a request. A name takes twice the memory of a content with as many hex digits, so
 /// longer ones would exceed ten times the request's size.
@@ -262,7 +262,7 @@ impl From<RequestError> for Failure {
 
 fn perform(requests: &Requests, op: &str, args: &Map<String, Value>) -> Result<Value, Failure> {
     if op == "status" {
-        replay::Args::new("args", args).only(&[])?;
+        Args::new("args", args).only(&[])?;
         return status(requests);
     }
     if name_bytes(args) > MAX_NAME_BYTES {

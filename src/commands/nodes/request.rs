@@ -2,10 +2,10 @@
 
 use std::io::{self, BufRead, Read};
 
+use concord_trace::{Args, Flaw, excerpt};
 use serde_json::{Map, Value};
 
 use super::serving::Failure;
-use crate::systems::replay::{Args, Flaw, excerpt};
 
 /// The length up to which the buffer of a line grows by doubling.
 const SHORT_LINE: usize = 256 << 10;

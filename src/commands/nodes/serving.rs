@@ -12,6 +12,7 @@ use std::thread;
 use anyhow::{Context, Result, anyhow};
 use concord_cli::signals::on_signal;
 use concord_cli::{Console, exit};
+use concord_trace::{Answer, Flaw, LONGEST_LINE};
 use serde_json::{Map, Value, json};
 
 use super::abridged::abridged;
@@ -19,7 +20,6 @@ use super::health::Health;
 use super::metrics::Metrics;
 use super::request::{next_line, parse};
 use super::supervisor::{Running, Supervisor};
-use crate::systems::replay::{Answer, Flaw, LONGEST_LINE};
 
 /// The size of the responses at which a group ends.
 const MAX_GROUP_BYTES: usize = 1 << 20;

@@ -20,11 +20,9 @@ use concord_cli::registry::Registry;
 use concord_cli::text::{GREEN, RED, YELLOW, counted};
 use concord_cli::{Console, exit};
 use concord_search::omission::{self, Omission};
+use concord_trace::{Defect, Flaw, Live, Missing, Outcome, Reference, Replayed, configured};
 use serde_json::json;
 
-use crate::systems::replay::{
-    Defect, Flaw, Live, Missing, Outcome, Reference, Replayed, configured,
-};
 use follow::{GrowingFile, PipeReader};
 use spool::{SpoolError, spooled};
 use together::Together;

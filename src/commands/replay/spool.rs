@@ -4,7 +4,7 @@ use std::env;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, Write};
 
-use crate::systems::replay::LONGEST_LINE;
+use concord_trace::LONGEST_LINE;
 
 /// The maximum number of bytes to spool: 16 GiB.
 const MOST: u64 = 16 << 30;

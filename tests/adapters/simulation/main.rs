@@ -9,7 +9,8 @@ mod fifo;
 mod proofs;
 
 use common::{seed, soak};
-use concord_node::{Context, Node, Nodes, Scenario, Walks};
+use concord_checker::engine::Walks;
+use concord_node::{Context, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
 
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];

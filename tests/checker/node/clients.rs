@@ -1,7 +1,8 @@
 //! Several clients at one node, whose calls overlap.
 
+use concord_checker::engine::Walks;
 use concord_logs::history::Model as DataType;
-use concord_node::{Context, Node, Nodes, Scenario, Walks};
+use concord_node::{Context, Node, Nodes, Scenario};
 use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::model::Verdict;
 use fuzzer::seed;

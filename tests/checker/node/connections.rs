@@ -3,9 +3,10 @@
 use concord_checker::Checked;
 use concord_checker::engine::Walks;
 use concord_checker::registry::model;
-use concord_node::{Connection, ConnectionEvent, Context, Method, Model, Node, Nodes, Scenario};
+use concord_node::{Connection, ConnectionEvent, Context, Model, Node, Nodes, Scenario};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::model::Verdict;
+use concord_search::proof::Method;
 
 /// Node 1 sends the numbers 1 to 3 to node 0, on a connection or as messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

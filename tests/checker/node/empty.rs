@@ -3,14 +3,14 @@
 use std::thread;
 use std::time::Duration;
 
+use concord_checker::engine::Walks;
 use concord_checker::registry::model;
 use concord_checker::{Check, Checked};
 use concord_distributed::Process;
-use concord_node::{
-    Connection, ConnectionEvent, Context, Method, Model, Node, Nodes, Scenario, Walks,
-};
+use concord_node::{Connection, ConnectionEvent, Context, Model, Node, Nodes, Scenario};
 use concord_search::disk::Disk;
 use concord_search::model::Verdict;
+use concord_search::proof::Method;
 use serde_json::{Value, json};
 
 use crate::command;

@@ -8,12 +8,13 @@ use std::{fs, thread};
 use concord_checker::Check;
 use concord_checker::engine::{Simulated, Walks};
 use concord_checker::registry::{Budget, Subject as _, model};
-use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
+use concord_node::{Context, Model, Node, Nodes, Scenario};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::invalid::abort_check;
 use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
 use concord_search::model::Verdict;
+use concord_search::proof::Method;
 
 use crate::command;
 

@@ -5,11 +5,13 @@ use std::fs;
 use std::time::Duration;
 
 use concord_checker::Checked;
+use concord_checker::engine::Walks;
 use concord_checker::registry::model;
 use concord_logs::history::Model as DataType;
 use concord_node::growth::probe::set_probe_timeout;
-use concord_node::{Context, Key, Method, Model, Node, Nodes, Scenario, Walks};
+use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
+use concord_search::proof::Method;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use concord_checker::Checked;
-use concord_node::{Context, Model, Node, Nodes, Scenario, Walks};
+use concord_checker::engine::Walks;
+use concord_node::{Context, Model, Node, Nodes, Scenario};
 use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::counterexample::text::{States, tell};
 use concord_search::model::Verdict;

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use concord_checker::Check;
 use concord_checker::cluster::{ActionOf, Faults};
-use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
+use concord_node::{Context, Model, Node, Nodes, Scenario};
 use concord_search::diagnostics::{AuditReport, Diagnostics};
 use concord_search::disk::Disk;
 use concord_search::limits::{Limits, Progress};
 use concord_search::model::{Bounds, Verdict};
+use concord_search::proof::Method;
 use fuzzer::{seed, sized, soak};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use concord_checker::engine::Walks;
 use concord_checker::{Check, Checked};
-use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
+use concord_node::{Context, Model, Node, Nodes, Scenario};
 use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::model::Verdict;
+use concord_search::proof::Method;
 
 const fn millis(count: u64) -> Duration {
     Duration::from_millis(count)

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use concord_checker::Checked;
+use concord_checker::engine::Walks;
 use concord_checker::registry::model;
 use concord_logs::history::Model as DataType;
-use concord_node::{Context, Model, Node, Nodes, Scenario, Walks};
+use concord_node::{Context, Model, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
 use serde_json::{Value, json};
 use tempfile::TempDir;

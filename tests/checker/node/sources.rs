@@ -5,7 +5,8 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
-use concord_node::{Context, Node, Nodes, Scenario, Walks};
+use concord_checker::engine::Walks;
+use concord_node::{Context, Node, Nodes, Scenario};
 use serde_json::{Value, json};
 
 /// The handler of a call, which returns the node's next view.

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use concord_checker::Checked;
-use concord_node::{Connection, ConnectionEvent, Context, Model, Node, Nodes, Scenario, Walks};
+use concord_checker::engine::Walks;
+use concord_node::{Connection, ConnectionEvent, Context, Model, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
 
 /// Node 1 stores each version at node 0 on a new connection, and tries again after a break.

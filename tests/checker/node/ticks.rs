@@ -7,8 +7,10 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use concord_node::{Context, Method, Node, Nodes, Scenario, Walks};
+use concord_checker::engine::Walks;
+use concord_node::{Context, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
+use concord_search::proof::Method;
 use fuzzer::{seed, sized, soak};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};

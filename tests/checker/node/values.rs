@@ -4,7 +4,8 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use concord_checker::Checked;
-use concord_node::{Context, Key, Model, Node, Nodes, Scenario, Walks};
+use concord_checker::engine::Walks;
+use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};

@@ -5,10 +5,11 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use concord_checker::engine::Walks;
 use concord_checker::registry::model;
 use concord_checker::{Check, Checked};
 use concord_logs::history::Model as DataType;
-use concord_node::{Context, Key, Model, Node, Nodes, Scenario, Walks};
+use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
 use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::model::Verdict;
 use fuzzer::{seed, soak};

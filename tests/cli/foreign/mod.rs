@@ -21,7 +21,8 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::{env, fs, thread};
 
-use concord::node::{Method, Scenario};
+use concord::advanced::Method;
+use concord::node::Scenario;
 use serde_json::Value;
 use tempfile::TempDir;
 

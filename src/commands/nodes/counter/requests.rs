@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use concord_trace::{Args, Flaw};
 use serde_json::{Map, Value, json};
 
 use super::metrics::RequestMetrics;
@@ -11,7 +12,6 @@ use crate::adapters::counter::{
 };
 use crate::commands::nodes::serving::{Failure, Handler};
 use crate::systems::counter::{Direction, MAX_AMOUNT};
-use crate::systems::replay::{Args, Flaw};
 use crate::systems::stats::{Op, Returns};
 
 /// The name of each operation that a client can request, with the names of its arguments.

@@ -12,6 +12,7 @@ use anyhow::Result;
 use clap::{Args as Arguments, Subcommand};
 use concord_cli::Console;
 use concord_cli::options::{parse_seconds, parse_size};
+use concord_trace::Args;
 use data_encoding::HEXLOWER;
 use serde_json::json;
 
@@ -27,7 +28,6 @@ use crate::adapters::pullsync::{
 };
 use crate::systems::pullsync::limits::BINS;
 use crate::systems::pullsync::{Address, Batches};
-use crate::systems::replay::Args;
 use metrics::gather;
 use requests::perform;
 

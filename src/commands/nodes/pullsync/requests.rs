@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::Read;
 
 use bytes::Bytes;
+use concord_trace::{Args, Flaw};
 use data_encoding::HEXLOWER;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -15,7 +16,6 @@ use crate::systems::pullsync::limits::{BINS, CHUNK_SIZE, SIGNATURE_SIZE};
 use crate::systems::pullsync::shell::Undone;
 use crate::systems::pullsync::store::interval_key;
 use crate::systems::pullsync::{Address, Chunk, Mode, Real, Space, Storage, StoreError, chunk};
-use crate::systems::replay::{Args, Flaw};
 
 /// The number of chunks that an upload writes to the store at once.
 const BATCH: usize = 256;

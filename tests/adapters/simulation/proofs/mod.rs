@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use common::soak;
 use concord_checker::{Check, Checked};
-use concord_node::{Method, Model, Node, Nodes, Scenario};
+use concord_node::{Model, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
+use concord_search::proof::Method;
 
 /// The pairs of nodes that exchange messages.
 #[derive(Clone, Copy, Debug)]

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use concord_node::Method;
 use concord_node::pairs::NOT_INDUCTIVE;
 use concord_node::pairs::defects::{Defect, with as with_defect};
+use concord_search::proof::Method;
 use concord_search::proof::Proof;
 use fuzzer::{full, seed, soak};
 

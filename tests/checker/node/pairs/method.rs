@@ -6,8 +6,9 @@ use std::time::Duration;
 use concord_checker::Checked;
 use concord_checker::registry::model;
 use concord_logs::history::Model as DataType;
-use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
+use concord_node::{Context, Model, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
+use concord_search::proof::Method;
 use serde_json::{Value, json};
 
 use crate::command;

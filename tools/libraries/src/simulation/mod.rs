@@ -5,7 +5,7 @@ mod outcome;
 
 use std::error::Error;
 
-use concord::node::Walks;
+use concord::Walks;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IntoDeserializer, value};
 
