@@ -169,6 +169,6 @@ fn counter_refines_the_textbook_unless_merges_are_forgotten() {
 
     for variant in [None, Some("merges_forgotten")] {
         let outcome = model().check(variant, Budget::Quick, &Limits::default(), &());
-        assert_eq!(outcome.run.judgement(), Judgement::Pass, "{outcome:?}");
+        assert_eq!(outcome.judgement(), Judgement::Pass, "{outcome:?}");
     }
 }

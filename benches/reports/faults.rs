@@ -26,7 +26,7 @@ fn write(out: &mut String, systems: &[System], checked: &[CheckedModel]) -> fmt:
     for system in systems {
         let models = checked
             .iter()
-            .filter(|model| model.correct.run.system == system.name);
+            .filter(|model| model.correct.system == system.name);
         for model in models.filter(|model| !model.faults.is_empty()) {
             writeln!(out, "\n## {}", model.model)?;
             for variant in &model.faults {
@@ -46,7 +46,7 @@ fn write_fault(out: &mut String, variant: &VariantRun) -> fmt::Result {
         ids => format!(": {}", ids.join(", ")),
     };
     writeln!(out, "- {}{ids}", origin(fault))?;
-    let run = &variant.outcome.run;
+    let run = &variant.outcome;
     for property in run
         .properties
         .iter()

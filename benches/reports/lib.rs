@@ -10,20 +10,20 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Result, bail};
-use concord_checker::engine::Outcome;
+use concord_checker::engine::Run;
 use concord_checker::registry::{Subject, System, Variant};
 use concord_cli::files::write_in_folder;
 
 /// A variant and the outcome of checking it.
 struct VariantRun {
     fault: Variant,
-    outcome: Outcome,
+    outcome: Run,
 }
 
 /// The outcomes of a correct model and all its variants.
 struct CheckedModel {
     model: &'static str,
-    correct: Outcome,
+    correct: Run,
     faults: Vec<VariantRun>,
 }
 
@@ -32,7 +32,7 @@ pub struct Reports([(&'static str, String); 2]);
 
 impl Reports {
     /// Renders the reports. `check` returns the outcome of a model or variant within quick bounds.
-    pub fn new(systems: &[System], check: impl Fn(&dyn Subject, Option<&str>) -> Outcome) -> Self {
+    pub fn new(systems: &[System], check: impl Fn(&dyn Subject, Option<&str>) -> Run) -> Self {
         let mut checked = Vec::new();
         for subject in systems.iter().flat_map(|system| (system.models)()) {
             let faults = subject.faults().iter().map(|fault| VariantRun {

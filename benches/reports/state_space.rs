@@ -24,7 +24,7 @@ struct StateSpace<'a> {
 
 pub(super) fn render(checked: &[CheckedModel]) -> String {
     let models = checked.iter().map(|model| {
-        let run = &model.correct.run;
+        let run = &model.correct;
         let space = StateSpace {
             bounds: &run.bounds,
             states: run.states,

@@ -84,6 +84,7 @@ pub(crate) fn model<P: Pair>() -> Precompiled<impl Checkable> {
     let check = |budget| {
         let model = Lockstep::<P> {
             strategies: P::Strategies::default(),
+            setups: P::SETUPS,
             steps: P::STEPS + u8::from(budget == Budget::Full),
             comparisons: Comparisons::default(),
         };
@@ -100,6 +101,8 @@ pub(crate) fn model<P: Pair>() -> Precompiled<impl Checkable> {
 
 struct Lockstep<P: Pair> {
     strategies: P::Strategies,
+    /// The first of [`Pair::SETUPS`], as many as the bound `setups` allows.
+    setups: &'static [&'static str],
     steps: u8,
     comparisons: Comparisons,
 }
@@ -147,7 +150,7 @@ impl<P: Pair> Model for Lockstep<P> {
     fn actions(&self, run: &Run<P>, actions: &mut Vec<Self::Action>) {
         match &run.pair {
             _ if run.agreement == Agreement::Lost => {}
-            None => actions.extend(P::SETUPS.iter().map(|&setup| Action::Start(setup.into()))),
+            None => actions.extend(self.setups.iter().map(|&setup| Action::Start(setup.into()))),
             Some(pair) if run.steps < self.steps && run.mismatch.is_none() => {
                 actions.extend(pair.actions().into_iter().map(Action::Step));
             }
@@ -175,7 +178,7 @@ impl<P: Pair> Model for Lockstep<P> {
 
 impl<P: Pair> Checkable for Lockstep<P> {
     fn bounds(&self) -> Bounds {
-        let bounds = [("setups", P::SETUPS.len()), ("steps", self.steps.into())];
+        let bounds = [("setups", self.setups.len()), ("steps", self.steps.into())];
         self.comparisons.add_to(model::bounds(bounds))
     }
 
@@ -221,7 +224,16 @@ impl<P: Pair> Checkable for Lockstep<P> {
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        let setups = Bound::by(|count| {
+            let first = usize::try_from(count)
+                .ok()
+                .and_then(|count| P::SETUPS.get(..count));
+            let refusal = || format!("it must be at least 1 and at most {}", P::SETUPS.len());
+            self.setups = first.filter(|it| !it.is_empty()).ok_or_else(refusal)?;
+            Ok(())
+        });
         vec![
+            ("setups", setups),
             ("steps", Bound::number(&mut self.steps)),
             self.comparisons.bound(),
         ]

@@ -53,6 +53,13 @@ pub mod processes;
 #[cfg(feature = "registry")]
 pub mod registry;
 
+/// The methods that only concord's own crates call. The crate `concord` does not export these traits.
+pub mod extension {
+    pub use crate::cluster::extension::ProtocolExtension;
+    pub use crate::crdt::extension::ConvergenceExtension;
+    pub use crate::engine::extension::CheckExtension;
+}
+
 pub use engine::check::Check;
 pub use engine::checked::{Checked, Path};
 #[cfg(feature = "graphs")]

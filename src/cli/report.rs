@@ -5,12 +5,11 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_checker::engine::{Judgement, OpenCheck, Outcome};
+use concord_checker::engine::{Judgement, OpenCheck, Run};
 use concord_checker::registry::Budget;
-use concord_search::assurance::Assurance;
 use concord_search::limits::{Limits, Stop};
 
-use crate::check::{Backend, Next, OnOutcome, Runner, verdict};
+use crate::check::{Backend, Next, OnRun, Runner, verdict};
 use crate::options::cores;
 use crate::page::{self, ModelView};
 use crate::registry::{Registry, Selected, Which, open};
@@ -45,14 +44,11 @@ impl Page {
         files::create(file)?;
         let mut shown: Vec<ModelView<'_>> = Vec::new();
         let mut worst = exit::HOLDS;
-        let mut add = |console: &mut Console<'_>,
-                       selected,
-                       variant,
-                       (outcome, assurance): (Outcome, Option<Assurance>)| {
-            if outcome.run.judgement() != Judgement::Pass {
-                let (name, word) = (outcome.run.name(), verdict(&outcome.run).0);
+        let mut add = |console: &mut Console<'_>, selected, run: Run| {
+            if run.judgement() != Judgement::Pass {
+                let (name, word) = (run.name(), verdict(&run).0);
                 console.error(format_args!("{name}: {word}"));
-                let has_failed = outcome.run.judgement() == Judgement::Fail;
+                let has_failed = run.judgement() == Judgement::Fail;
                 worst = if has_failed || worst == exit::VIOLATED {
                     exit::VIOLATED
                 } else {
@@ -63,7 +59,7 @@ impl Page {
                 shown.push(ModelView::new(selected));
             }
             if let Some(last) = shown.last_mut() {
-                last.add(variant, outcome, assurance.as_ref());
+                last.add(run);
             }
         };
         if !check_quick(&selected, console, &mut add)? {
@@ -81,11 +77,11 @@ impl Page {
     }
 }
 
-/// Checks `selected` within quick bounds and passes on each outcome. Returns `false` if interrupted.
+/// Checks `selected` within quick bounds and passes on each run. Returns `false` if interrupted.
 fn check_quick<'a>(
     selected: &'a [Selected],
     console: &mut Console<'_>,
-    each: &mut OnOutcome<'_, 'a, (Outcome, Option<Assurance>), ()>,
+    each: &mut OnRun<'_, 'a, ()>,
 ) -> Result<bool> {
     console.catch_signals()?;
     let limits = Limits {
@@ -95,13 +91,10 @@ fn check_quick<'a>(
     };
     let runner = Runner::new(Budget::Quick, limits, Backend::Memory, selected);
     let mut is_complete = true;
-    runner.run(
-        console,
-        &mut |console, selected, variant, (outcome, assurance)| {
-            is_complete &= outcome.stop != Some(Stop::Interrupt);
-            each(console, selected, variant, (outcome, assurance));
-            Ok(Next::Continue)
-        },
-    )?;
+    runner.run(console, &mut |console, selected, run| {
+        is_complete &= run.stop != Some(Stop::Interrupt);
+        each(console, selected, run);
+        Ok(Next::Continue)
+    })?;
     Ok(is_complete)
 }

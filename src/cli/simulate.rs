@@ -1,20 +1,17 @@
 //! `concord simulate`: random walks through a model that is too large to search.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, value_parser};
-use concord_checker::engine::{Coverage, Judgement, Outcome, Report, Run, Simulated, Walks};
+use concord_checker::engine::{Judgement, Report, Run, Walks};
 use concord_checker::registry::CheckOptions;
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::format::{CORRECT, run_name};
-use concord_search::diagnostics::AuditReport;
 use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
 use concord_search::model::{Kind, Verdict};
-use concord_search::readable;
 use concord_search::restriction;
 use concord_search::sampling::Sampling;
 use concord_search::watch::Working;
@@ -116,26 +113,6 @@ pub struct RandomWalks {
     out: Option<PathBuf>,
 }
 
-/// The result of one model's walks.
-struct Finished {
-    outcome: Outcome,
-    /// The model's caveat.
-    caveat: Option<&'static str>,
-    coverage: Coverage,
-    sampled: Option<Sampling>,
-    findings: Vec<Saved>,
-    /// The file name of each finding, if they were saved.
-    files: Vec<String>,
-    audit: Option<AuditReport>,
-    checked_by: BTreeMap<String, Vec<&'static str>>,
-}
-
-impl Finished {
-    fn is_interrupted(&self) -> bool {
-        self.outcome.stop == Some(Stop::Interrupt)
-    }
-}
-
 impl RandomWalks {
     /// Runs the subcommand.
     pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
@@ -154,22 +131,27 @@ impl RandomWalks {
 
         let out = saved::Out::of(self.out.as_deref(), registry);
         let started = Instant::now();
-        let mut done = Vec::new();
+        let mut runs = Vec::new();
+        // The file names of the findings of each run, if they are saved.
+        let mut files = Vec::new();
         for (index, model) in selected.iter().enumerate() {
             let remaining = (selected.len() - index) as u32;
             let timeout = self
                 .timeout
                 .map(|timeout| timeout.saturating_sub(started.elapsed()) / remaining);
-            let finished = self.simulate(model, timeout, out, console)?;
-            let is_last =
-                finished.is_interrupted() || !finished.findings.is_empty() && !self.keep_going;
-            done.push(finished);
+            let mut run = self.simulate(model, timeout, out, console)?;
+            let findings = run.findings.clone();
+            files.push(match out {
+                Some(out) => saved::save_all(out, &mut run, &findings)?,
+                None => Vec::new(),
+            });
+            let is_last = is_interrupted(&run) || !findings.is_empty() && !self.keep_going;
+            runs.push(run);
             if is_last {
                 break;
             }
         }
 
-        let runs: Vec<_> = done.iter().map(|it| it.outcome.run.clone()).collect();
         let seconds = runs.iter().map(|run| run.seconds).sum();
         let mut report = Report::new(runs, seconds);
         // Walks are inconclusive at best, so only a failure shows that they have done less than they should.
@@ -178,28 +160,27 @@ impl RandomWalks {
         }
         match self.format {
             Format::Json => {
-                let mut document = self.document(&report, &done)?;
+                let mut document = self.document(&report, &files)?;
                 if let Some(skipped) = skipped {
                     document["skipped_comparisons"] = skipped.into();
                 }
                 console.print_document(&document)?;
             }
             Format::Human => {
-                for finished in &done {
-                    self.print(finished, registry, console)?;
+                for (run, files) in report.runs.iter().zip(&files) {
+                    self.print(run, files, registry, console)?;
                 }
-                let findings = done.iter().flat_map(|finished| &finished.findings);
+                let findings = report.runs.iter().flat_map(|run| &run.findings);
                 self.filter
                     .warn_unmatched(findings.filter_map(|it| it.explanation.as_ref()), console);
-                let models = done.iter().map(|it| (&*it.outcome.run.model, it.caveat));
-                for line in summary::caveats(models) {
+                for line in summary::caveats(&report.runs) {
                     console.print(summary::caution(&line))?;
                 }
                 console.print(summary::without_comparisons(skipped.as_deref()))?;
-                console.print(summary::text(&report, done.len()))?;
+                console.print(summary::text(&report, report.runs.len()))?;
             }
         }
-        if done.iter().any(Finished::is_interrupted) {
+        if report.runs.iter().any(is_interrupted) {
             return Ok(exit::INTERRUPTED);
         }
         Ok(report.exit_code())
@@ -235,14 +216,14 @@ impl RandomWalks {
         Ok(selected)
     }
 
-    /// Takes the walks of one model, and saves their counterexamples.
+    /// Takes the walks of one model. The run's findings include the counterexamples of walks through its states.
     fn simulate(
         &self,
         model: &Selected,
         timeout: Option<Duration>,
         out: Option<saved::Out<'_>>,
         console: &mut Console<'_>,
-    ) -> Result<Finished> {
+    ) -> Result<Run> {
         let subject = &*model.subject;
         let _working = Working::on(&run_name(
             subject.name(),
@@ -274,71 +255,37 @@ impl RandomWalks {
         );
         let notices = watcher.notices.take();
         drop(watcher);
-        let mut audit = None;
-        for notice in notices {
-            match notice {
-                Notice::Invalid(why) => bail!("{}: {why}", subject.name()),
-                Notice::Audit(report) => audit = Some(report),
-                notice => console.note(notice),
-            }
+        notices.iter().for_each(|notice| console.note(notice));
+        let mut run =
+            simulated.with_context(|| format!("{} cannot be simulated", subject.name()))?;
+        run.reasons().for_each(|reason| console.note(reason));
+        if let Some(why) = &run.error {
+            bail!("{}: {why}", subject.name());
         }
-        let Simulated {
-            mut outcome,
-            coverage,
-            sampled,
-            mut findings,
-            checked_by,
-            ..
-        } = simulated.with_context(|| format!("{} cannot be simulated", subject.name()))?;
         // The findings of live replicas come first, in the order of `sampled`.
-        for found in outcome
-            .counterexamples
-            .iter()
-            .filter(|found| !found.is_simulated())
-        {
-            findings.push(Saved {
+        for found in run.counterexamples.iter().filter(|it| !it.is_simulated()) {
+            run.findings.push(Saved {
                 counterexample: found.clone(),
                 explanation: subject.explain(found),
             });
         }
-        let files = match out {
-            Some(out) => saved::save_all(out, &mut outcome, &findings)?,
-            None => Vec::new(),
-        };
-        Ok(Finished {
-            outcome,
-            caveat: subject.caveat(),
-            coverage,
-            sampled,
-            findings,
-            files,
-            audit,
-            checked_by,
-        })
+        Ok(run)
     }
 
     /// Returns the JSON document. Its fields `simulation` and `audit` describe the first run that has a finding, or else
     /// the first run.
-    fn document(&self, report: &Report, done: &[Finished]) -> Result<Value> {
+    fn document(&self, report: &Report, files: &[Vec<String>]) -> Result<Value> {
         let mut document = serde_json::to_value(report)?;
-        for (index, finished) in done.iter().enumerate() {
-            document["runs"][index]["checked_by"] = serde_json::to_value(&finished.checked_by)?;
-            if let Some(caveat) = finished.caveat {
-                document["runs"][index]["caveat"] = caveat.into();
-            }
-            let is_live = finished
-                .sampled
-                .as_ref()
-                .is_some_and(|sampled| sampled.max_nodes > 0);
+        for (index, run) in report.runs.iter().enumerate() {
+            document["runs"][index]["checked_by"] = serde_json::to_value(run.checked_by())?;
             // Earlier releases have this field. A walk instead drops messages after a crash.
-            if is_live && finished.outcome.run.actions.contains_key("crash") {
+            if run.has_live_walks() && run.actions.contains_key("crash") {
                 document["runs"][index]["actions"]["crash_write"] = 0.into();
             }
         }
-        let shown = done
-            .iter()
-            .find(|it| !it.findings.is_empty())
-            .unwrap_or(&done[0]);
+        let mut runs = report.runs.iter();
+        let position = runs.position(|it| !it.findings.is_empty()).unwrap_or(0);
+        let shown = &report.runs[position];
         document["simulation"] = serde_json::to_value(shown.coverage)?;
         document["simulation"]["seed"] = self.seed.into();
         if let Some(sampled) = &shown.sampled {
@@ -347,11 +294,11 @@ impl RandomWalks {
                 let steps = finding.counterexample.steps.iter();
                 let group = &mut value["findings"][index];
                 group["steps"] = steps.map(|step| step.text.as_str()).collect();
-                group["file"] = shown.files.get(index).cloned().into();
+                group["file"] = files[position].get(index).cloned().into();
             }
             document["simulation"]["sampled"] = value;
         }
-        if let Some(audit) = &shown.audit {
+        if let Some(audit) = shown.audits.last() {
             document["audit"] = audit.json.clone();
         }
         Ok(document)
@@ -360,22 +307,17 @@ impl RandomWalks {
     /// Prints the coverage, the counterexamples and the audit of one run.
     fn print(
         &self,
-        finished: &Finished,
+        run: &Run,
+        files: &[String],
         registry: &Registry,
         console: &mut Console<'_>,
     ) -> Result<()> {
-        console.print(self.covered(
-            &finished.outcome.run,
-            finished.coverage,
-            finished.sampled.as_ref(),
-            console.width,
-        ))?;
-        let run = &finished.outcome.run;
-        let has_timed_out = finished.outcome.stop == Some(Stop::Time);
-        if has_timed_out && run.cuts.is_empty() && finished.findings.is_empty() {
+        console.print(self.covered(run, console.width))?;
+        let has_timed_out = run.stop == Some(Stop::Time);
+        if has_timed_out && run.cuts.is_empty() && run.findings.is_empty() {
             console.print(format_args!(
                 "  the timeout ended the random walks after {} of {}\n",
-                grouped(finished.coverage.walks),
+                grouped(run.coverage.walks),
                 grouped(self.walks)
             ))?;
         }
@@ -383,8 +325,8 @@ impl RandomWalks {
             let line = text::wrap(&format!("  {line}"), 4, console.width);
             console.print(format_args!("{YELLOW}{line}{YELLOW:#}\n"))?;
         }
-        for (index, finding) in finished.findings.iter().enumerate() {
-            let file = self.out.as_ref().zip(finished.files.get(index));
+        for (index, finding) in run.findings.iter().enumerate() {
+            let file = self.out.as_ref().zip(files.get(index));
             let output = violation(
                 &registry.rerun_command(),
                 &finding.counterexample,
@@ -398,21 +340,14 @@ impl RandomWalks {
             );
             console.print(format_args!("\n{output}"))?;
         }
-        let audit = finished
-            .audit
-            .as_ref()
-            .map(|audit| summary::audit(&audit.text));
+        let audit = run.audits.last().map(|audit| summary::audit(&audit.text));
         Ok(console.print(format_args!("\n{}", audit.unwrap_or_default()))?)
     }
 
     /// Renders the coverage of the walks.
-    fn covered(
-        &self,
-        run: &Run,
-        coverage: Coverage,
-        sampled: Option<&Sampling>,
-        terminal: Option<usize>,
-    ) -> String {
+    fn covered(&self, run: &Run, terminal: Option<usize>) -> String {
+        let coverage = run.coverage;
+        let sampled = run.sampled.as_ref();
         let mut output = format!(
             "{BOLD}{}{BOLD:#}, seed {}\n  {}, {}, {}{}, {} of actions\n",
             run.name(),
@@ -431,14 +366,8 @@ impl RandomWalks {
             property.kind == Kind::Sometimes && property.verdict == Verdict::Unknown
         });
         let silent = run.actions.iter().filter(|(_, times)| **times == 0);
-        // Walks on live replicas exceed the bounds, and report their own extent.
-        let bounds = if sampled.is_some_and(|it| it.max_nodes > 0) {
-            String::new()
-        } else {
-            readable::bounds(&run.bounds)
-        };
         for (what, names) in [
-            ("bounds", bounds),
+            ("bounds", run.bounds_text()),
             (
                 "never taken",
                 text::some(silent.map(|(kind, _)| kind.as_str()), MAX_NAMES),
@@ -464,6 +393,10 @@ impl RandomWalks {
         }
         output
     }
+}
+
+fn is_interrupted(run: &Run) -> bool {
+    run.stop == Some(Stop::Interrupt)
 }
 
 /// Shows the progress and the findings of running walks, and keeps the other notices for their end.

@@ -6,7 +6,6 @@ use std::path::Path;
 use anstyle::AnsiColor;
 use concord_checker::engine::{Judgement, Run};
 use concord_checker::registry::{Origin, Status, Variant};
-use concord_search::assurance::Assurance;
 use concord_search::counterexample::explanation::Explanation;
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::text::{Line, States, tell_path};
@@ -65,16 +64,16 @@ pub fn counted(number: usize, noun: &str) -> String {
 }
 
 /// Returns the lines that qualify the verdict on a correct model: its bounds, restrictions, cuts, omissions and warnings.
-pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
-    let Some(assurance) = assurance.filter(|_| run.is_correct()) else {
+pub(crate) fn caveats(run: &Run) -> Vec<String> {
+    let Some(assurance) = run.assurance.as_ref().filter(|_| run.is_correct()) else {
         return Vec::new();
     };
     let warnings = assurance.warnings.iter().map(|it| format!("warning: {it}"));
-    let proof = assurance.method_lines(run.judgement() == Judgement::Inconclusive);
+    let proof = run.method_lines(run.judgement() == Judgement::Inconclusive);
     let proof = proof.unwrap_or_default();
     let proof = proof.lines().map(|line| line.trim().to_owned());
     let restrictions = assurance.restrictions_line();
-    let bounds = Some(assurance.bounds_text(&run.bounds)).filter(|it| !it.is_empty());
+    let bounds = Some(run.bounds_text()).filter(|it| !it.is_empty());
     let sample = assurance.sampled.iter().map(|it| format!("sampled: {it}"));
     let bounds = bounds.into_iter().map(|bounds| format!("bounds: {bounds}"));
     bounds

@@ -40,7 +40,11 @@ fn finished() -> MutexGuard<'static, Option<Vec<Run>>> {
 /// Keeps a finished run for the watchdog's report, so that a stuck run hides no violation.
 pub(crate) fn record(run: &Run) {
     if let Some(runs) = &mut *finished() {
-        runs.push(run.clone());
+        // A deferred audit holds all memoized steps, which must not outlive it.
+        runs.push(Run {
+            deferred: None,
+            ..run.clone()
+        });
     }
 }
 

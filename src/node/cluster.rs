@@ -7,10 +7,10 @@ use std::fmt::{self, Debug};
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_checker::cluster::extension::ProtocolExtension;
 use concord_checker::cluster::{
     self, Action, Cause, Effect, Packet, Protocol, Seen, State, call_of, letter,
 };
+use concord_checker::extension::ProtocolExtension;
 use concord_logs::history::Model as DataType;
 use concord_search::model::{Deepening, Mark, MarkKind};
 use concord_search::omission::Omission;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use concord_checker::cluster::Cluster;
 use concord_checker::engine::Walks;
+use concord_checker::extension::CheckExtension as _;
 use concord_checker::{Check, Checked};
 use concord_search::invalid::abort_check;
 use concord_search::model::{Kind, short_type_name};

@@ -3,16 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use concord_checker::engine::{
-    Backend, Case, Outcome, PropertyVerdict, Reference, Run, Strategy, recheck,
-};
+use concord_checker::engine::{Backend, Case, PropertyVerdict, Reference, Run, Strategy, recheck};
 use concord_checker::registry::{Budget, Claimed, Property, Subject, Variant};
-use concord_search::assurance::{Assurance, Comparison};
+use concord_search::assurance::Comparison;
 use concord_search::counterexample::explanation::{Explanation, Saved};
-use concord_search::counterexample::format::{CORRECT, Counterexample};
+use concord_search::counterexample::format::{CORRECT, Counterexample, Origin};
 use concord_search::counterexample::rerun::{Rerun, replay};
 use concord_search::error::SearchError;
-use concord_search::limits::{Limits, Notice, Observer};
+use concord_search::fingerprint::Hashing;
+use concord_search::limits::{Limits, Observer};
 use concord_search::model::{Bounds, Description, Kind};
 
 use crate::execution::Execution;
@@ -130,8 +129,8 @@ impl Subject for ProofSubject {
         budget: Budget,
         limits: &Limits,
         backend: &Backend,
-        observer: &dyn Observer,
-    ) -> Result<Outcome, SearchError> {
+        _: &dyn Observer,
+    ) -> Result<Run, SearchError> {
         if !matches!(backend, Backend::Memory) {
             let model = self.name().to_owned();
             return Err(SearchError::Unsupported { model });
@@ -142,22 +141,7 @@ impl Subject for ProofSubject {
             proof.effort *= FULL_EFFORT;
         }
         let report = prover::run(&proof, limits);
-        if let Some(why) = &report.error {
-            observer.notice(&Notice::Invalid(why.clone()));
-        }
-        // A proof can be stopped before its search has ended.
-        let stopped = |_| Assurance::new(Default::default(), Comparison::Exact);
-        if let Some(mut assurance) = report.assurance.clone().or(report.stop.map(stopped)) {
-            assurance.restrictions = report.restrictions.iter().map(Into::into).collect();
-            assurance.warnings.clone_from(&report.warnings);
-            assurance.induction = Some(report.induction.clone());
-            observer.finished(&assurance);
-        }
-        Ok(Outcome {
-            run: run_of(&proof, &report, started.elapsed().as_secs_f64()),
-            counterexamples: Vec::from_iter(report.violation.map(|saved| saved.counterexample)),
-            stop: report.stop,
-        })
+        Ok(run_of(&proof, &report, started.elapsed().as_secs_f64()))
     }
 
     fn rerun(&self, files: &[&Saved], limits: Option<&Limits>) -> Result<Vec<Rerun>, SearchError> {
@@ -213,16 +197,20 @@ fn run_of(proof: &Proof, report: &Report, seconds: f64) -> Run {
                 length: found.steps.len(),
                 file: None,
             }),
+            checked_by: vec![Strategy::Induction.into()],
+            why: None,
         }
     });
+    // A proof can be stopped before its search has ended.
+    let stopped = |_| Hashing::default().assurance(Comparison::None);
+    let mut assurance = report.assurance.clone().or(report.stop.map(stopped));
+    if let Some(assurance) = &mut assurance {
+        assurance.restrictions = report.restrictions.iter().map(Into::into).collect();
+        assurance.warnings.clone_from(&report.warnings);
+        assurance.induction = Some(report.induction.clone());
+    }
     Run {
-        omissions: report.omissions.clone(),
-        cuts: Vec::new(),
-        system: proof.name.split('/').next().unwrap_or_default().to_owned(),
-        model: proof.name.to_owned(),
-        variant: proof.variant.to_owned(),
-        bounds: Bounds::new(),
-        strategy: Strategy::Induction.name().to_owned(),
+        strategy: Strategy::Induction,
         threads: 1,
         states: report.induction.searched,
         transitions: report.transitions,
@@ -230,8 +218,15 @@ fn run_of(proof: &Proof, report: &Report, seconds: f64) -> Run {
         complete: is_proved,
         seconds,
         states_per_second: (report.induction.searched as f64 / seconds) as u64,
-        peak_bytes: 0,
-        actions: Default::default(),
         properties: properties.collect(),
+        omissions: report.omissions.clone(),
+        assurance,
+        error: report.error.clone(),
+        stop: report.stop,
+        counterexamples: Vec::from_iter(violation.cloned()),
+        ..Run::new(&Origin {
+            model: proof.name,
+            variant: proof.variant,
+        })
     }
 }

@@ -4,28 +4,20 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
-use serde_json::{Map, Value};
 
 use super::fingerprint::Hashing;
 use super::proof::{Induction, Proof};
-use super::readable;
 use super::restriction::{self, Restriction};
 use super::sampling::Sampling;
-
-/// The bounds on the faults of a cluster.
-const FAULTS: [&str; 5] = [
-    "crashes",
-    "data_losses",
-    "duplicates",
-    "losses",
-    "partitions",
-];
 
 /// How a search decided whether two states are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Comparison {
+    /// No states were compared, because nothing was searched. Random walks merge no states, and hash them only to count
+    /// them.
+    None,
     /// States were compared by `==` whenever their fingerprints matched.
     Exact,
     /// States were compared by fingerprint, and perhaps only a sample of them also by `==`: they were too many to keep,
@@ -51,12 +43,6 @@ pub struct Assurance {
     pub warnings: Vec<String>,
     /// The restrictions that make the model smaller than the real system, such as a bound on timers.
     pub restrictions: Vec<Restriction>,
-    /// The names of the omissions that the check would have had if its incomplete search had been complete.
-    #[serde(skip)]
-    pub pending: Vec<String>,
-    /// Whether the check is strict, so that no bound waives a requirement.
-    #[serde(skip)]
-    pub is_strict: bool,
     /// The number of states of a further search under a larger bound, if it neither completed nor found a violation.
     pub partial_states: Option<usize>,
     /// For each property, the methods that have checked it: `bfs`, `pairs` or `simulation`.
@@ -76,20 +62,18 @@ pub struct Assurance {
     pub induction: Option<Induction>,
 }
 
-impl Assurance {
-    /// Creates the assurance of a run without reductions, warnings or restrictions.
-    #[doc(hidden)]
-    pub fn new(hashing: Hashing, comparison: Comparison) -> Self {
+impl Hashing {
+    /// Returns the assurance of a run with these fingerprints, and without reductions, warnings or restrictions.
+    #[must_use]
+    pub fn assurance(self, comparison: Comparison) -> Assurance {
         Assurance {
             comparison,
-            fingerprint_bits: hashing.bits(),
-            fingerprint_seed: hashing.seed,
+            fingerprint_bits: self.bits(),
+            fingerprint_seed: self.seed,
             symmetry: false,
             cut_transitions: None,
             warnings: Vec::new(),
             restrictions: Vec::new(),
-            pending: Vec::new(),
-            is_strict: false,
             partial_states: None,
             checked_by: BTreeMap::new(),
             sampled: None,
@@ -98,7 +82,9 @@ impl Assurance {
             induction: None,
         }
     }
+}
 
+impl Assurance {
     /// Returns the lines about the pair invariant or the induction, or `None` if neither was tried.
     #[must_use]
     pub fn proof_lines(&self) -> Option<String> {
@@ -107,49 +93,6 @@ impl Assurance {
         let lines = lines.chain(self.unproved.iter().map(unproved));
         let lines = lines.chain(self.induction.iter().map(Induction::to_string));
         lines.reduce(|first, second| format!("{first}\n{second}"))
-    }
-
-    /// Returns the [`proof_lines`](Self::proof_lines) that belong beside a verdict. Why the pair invariant did not apply
-    /// matters only if nothing else has decided the check, or to a reader who asks for details.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn method_lines(&self, with_reason: bool) -> Option<String> {
-        let is_relevant = with_reason || self.proof.is_some() || self.induction.is_some();
-        let is_refuted = self.proof.is_some() && self.has_failed_walk();
-        self.proof_lines().filter(|_| is_relevant && !is_refuted)
-    }
-
-    /// Returns whether a random walk has violated a property. Walks exceed the bounds of a proof, so they can fail in
-    /// spite of one.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn has_failed_walk(&self) -> bool {
-        self.sampled
-            .as_ref()
-            .is_some_and(|it| !it.findings.is_empty())
-    }
-
-    /// Returns those of a run's bounds that limit its verdict, as `crashes=1 replicas=3`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn bounds_text(&self, bounds: &Map<String, Value>) -> String {
-        let mut bounds = bounds.clone();
-        if let Some(proof) = &self.proof {
-            // A pair invariant also covers any number of messages of a timer.
-            bounds.retain(|name, _| {
-                !proof.unbounded.contains(&name.as_str()) && name != "timer_messages"
-            });
-        }
-        if self.induction.is_some() {
-            bounds.clear();
-        }
-        let mut text = readable::bounds(&bounds);
-        // The text omits zeros, from which a reader cannot tell that the model has these faults at all.
-        let is_zero = |name: &&str| bounds.get(*name).is_some_and(|count| *count == 0);
-        if FAULTS.iter().all(is_zero) {
-            text += "; no crashes, losses, duplicates or partitions";
-        }
-        text
     }
 
     /// Returns the line that lists the restrictions, or `None` if there are none.
@@ -165,6 +108,7 @@ impl fmt::Display for Assurance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bits = self.fingerprint_bits;
         match self.comparison {
+            Comparison::None => write!(f, "no states compared")?,
             Comparison::Exact => write!(f, "states compared exactly")?,
             Comparison::Sampled => write!(
                 f,

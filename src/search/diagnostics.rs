@@ -1,12 +1,14 @@
 //! The checks of a model that memoizes other code, which the search cannot see behind its table.
 
+use std::fmt;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::error::SearchError;
-use super::limits::{Limits, Notice, Progress};
+use super::limits::{Limits, Progress};
 use super::model::Description;
 use crate::restriction::Restriction;
 
@@ -58,7 +60,7 @@ pub struct AuditReport {
 }
 
 /// The audit that a run still needs, and the hint if it has not finished.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Diagnosis {
     /// The distinct diagnostics of the run's models. A deeper search may have built a second model.
     pub sources: Vec<Arc<dyn Diagnostics>>,
@@ -68,6 +70,17 @@ pub struct Diagnosis {
     pub timeout: Option<Duration>,
     /// Whether a pass rests on the audit, so that a short timeout must not cut it.
     pub is_required: bool,
+}
+
+// The results of checks have room for a diagnosis, and tests use them across `catch_unwind`. An audit reports any
+// earlier failure of the code, so a panic cannot leave it wrong.
+impl UnwindSafe for Diagnosis {}
+impl RefUnwindSafe for Diagnosis {}
+
+impl fmt::Debug for Diagnosis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Diagnosis").finish_non_exhaustive()
+    }
 }
 
 /// The time of an audit, unless the user has set a timeout.
@@ -90,28 +103,26 @@ impl Diagnosis {
         }
     }
 
-    /// Returns a [`Notice::Audit`] for each audit.
+    /// Runs the audits, and returns their reports.
     ///
     /// # Errors
     ///
     /// If an audit fails. The run then has no verdict.
-    pub fn audit(&self, limits: &Limits) -> Result<Vec<Notice>, SearchError> {
+    pub fn audit(&self, limits: &Limits) -> Result<Vec<AuditReport>, SearchError> {
         let mut limits = limits.clone();
         limits
             .timeout
             .take_if(|timeout| self.is_required && *timeout < AUDIT_TIME);
         let audits = self.sources.iter().map(|source| source.audit(&limits));
-        let notices = audits.map(|audit| audit.map(Notice::Audit).map_err(SearchError::invalid));
-        notices.collect()
+        audits
+            .collect::<Result<_, _>>()
+            .map_err(SearchError::invalid)
     }
 
-    /// Returns a [`Notice::Growth`] if the run has not finished.
+    /// Returns the part of a node's state that has kept the run from finishing, and the bound that would stop it.
     #[must_use]
-    pub fn growth(&self) -> Option<Notice> {
-        let hint = self
-            .sources
-            .last()?
-            .growth(self.unfinished.as_ref()?, self.timeout);
-        hint.map(Notice::Growth)
+    pub fn growth(&self) -> Option<String> {
+        let source = self.sources.last()?;
+        source.growth(self.unfinished.as_ref()?, self.timeout)
     }
 }

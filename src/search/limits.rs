@@ -7,8 +7,6 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::assurance::Assurance;
-use super::diagnostics::{AuditReport, Diagnosis};
 use super::memory::{Memory, Workload, has_address_space_limit};
 use super::progress::Estimate;
 use super::sampling::FindingGroup;
@@ -84,7 +82,7 @@ pub struct Progress {
     pub restarts: usize,
 }
 
-/// A diagnostic event during a run, such as a resumed checkpoint or a hint. It is not part of the report.
+/// A diagnostic event during a run, such as a resumed checkpoint or a hint. No verdict depends on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
@@ -96,26 +94,15 @@ pub enum Notice {
     DiskFailed(String),
     /// Two unequal states, shown here, have one fingerprint. The search therefore compared all states by `==`.
     Collision(String),
-    /// The model cannot be checked, for this reason.
-    Invalid(String),
-    /// The explanation of a property's verdict that has no counterexample.
-    Reason { property: String, why: String },
     /// Advice on how to make the check faster.
     Hint(String),
     /// The memoization tables do not fit into memory. The search starts again without them.
     MemoizationGivenUp,
-    /// The audit of a node has passed.
-    #[doc(hidden)]
-    Audit(AuditReport),
-    /// The part of a node's state that keeps a search from finishing, and the bound that would stop it.
-    Growth(String),
     /// A simulation has found a violation with a new cause, and continues.
     Found(FindingGroup),
     /// A simulation has confirmed a violation, and takes a while to shrink it.
-    #[doc(hidden)]
     Shrinking(Provisional),
     /// A search has confirmed the violation of an invariant, and continues.
-    #[doc(hidden)]
     Violated(Provisional),
     /// A search without a limit has been running for long.
     Running(Progress),
@@ -154,7 +141,7 @@ impl fmt::Display for Notice {
                 f,
                 "`Hash` does not tell these states apart, so all states were kept and compared:\n{states}"
             ),
-            Notice::Hint(advice) | Notice::Growth(advice) => write!(f, "hint: {advice}"),
+            Notice::Hint(advice) => write!(f, "hint: {advice}"),
             Notice::Found(group) => write!(f, "{group}; the simulation continues"),
             Notice::Shrinking(found) => write!(f, "{}; shrinking it", found.summary),
             Notice::Violated(found) => write!(f, "{}; the search continues", found.summary),
@@ -170,14 +157,12 @@ impl fmt::Display for Notice {
                 f.write_str("the search ended early, because every property was decided")
             }
             Notice::Restarted(why) => write!(f, "the search starts again {why}"),
-            Notice::Audit(audit) => f.write_str(&audit.text),
-            Notice::Invalid(why) => write!(f, "error: {why}"),
-            Notice::Reason { property, why } => write!(f, "{property}: {why}"),
         }
     }
 }
 
-/// A receiver of a run's [`Progress`]. It is called about ten times a second, on the thread that started the run.
+/// A receiver of a run's [`Progress`] and notices. It is called about ten times a second, on the thread that started the
+/// run. The run returns its whole result, so an observer may ignore every call.
 pub trait Observer {
     /// Reports the run's progress.
     fn progress(&self, progress: &Progress);
@@ -194,14 +179,6 @@ pub trait Observer {
     /// Reports the steps of a safety violation as soon as it is found in a model without seeded bugs. The search
     /// continues.
     fn violated(&self, _property: &str, _steps: &[String]) {}
-
-    /// Reports the settings and caveats that qualify the verdicts of a finished search.
-    fn finished(&self, _assurance: &Assurance) {}
-
-    /// Keeps the diagnosis of a run, to complete it before any verdict is shown, or returns it for the run to complete.
-    fn defer(&self, diagnosis: Diagnosis) -> Option<Diagnosis> {
-        Some(diagnosis)
-    }
 }
 
 /// Ignores all progress.

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use concord_checker::engine::Backend;
 use concord_checker::registry::{Budget, System};
 use concord_reports::Reports;
 use concord_search::limits::Limits;
@@ -12,7 +13,9 @@ use crate::toy;
 
 fn reports(systems: &[System]) -> Reports {
     Reports::new(systems, |subject, variant| {
-        subject.check(variant, Budget::Quick, &Limits::default(), &())
+        let limits = Limits::default();
+        let run = subject.search(variant, Budget::Quick, &limits, &Backend::Memory, &());
+        run.expect("the search is in memory")
     })
 }
 

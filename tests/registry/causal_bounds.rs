@@ -2,11 +2,11 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use concord::models::SYSTEMS;
-use concord_checker::registry::{Budget, Subject};
+use concord_checker::registry::Subject;
 use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::limits::Limits;
 
-use crate::runs::replay;
+use crate::runs::{check, replay};
 
 fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
     let mut models = SYSTEMS.iter().flat_map(|system| (system.models)());
@@ -22,12 +22,7 @@ fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
 fn a_counterexample_with_identical_added_calls_still_reruns() {
     let bounds = [("identical_calls", 1), ("calls", 4), ("crashes", 0)];
     let earlier = model("stats/documented", &bounds);
-    let outcome = earlier.check(
-        Some("nothing_subscribes"),
-        Budget::Quick,
-        &Limits::default(),
-        &(),
-    );
+    let outcome = check(&*earlier, Some("nothing_subscribes"), &Limits::default());
     let mut saved = outcome.counterexamples[0].clone();
     let current = model("stats/documented", &[]);
     assert_ne!(replay(&*current, &saved).verdict, RerunVerdict::Confirmed);
@@ -47,7 +42,7 @@ fn higher_crash_bound_enables_recovery_actions() {
         ("duplicates", 0),
     ];
     let model = model("causal/framed", &calm);
-    let outcome = model.check(None, Budget::Quick, &Limits::default(), &());
+    let outcome = check(&*model, None, &Limits::default());
     assert_eq!(outcome.counterexamples, []);
-    assert!(outcome.run.actions["crash_in_recovery"] > 0);
+    assert!(outcome.actions["crash_in_recovery"] > 0);
 }

@@ -4,7 +4,7 @@
 use std::sync::OnceLock;
 
 use concord::models::SYSTEMS;
-use concord_checker::engine::Outcome;
+use concord_checker::engine::Run;
 use concord_checker::registry::{Budget, Subject};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::limits::Limits;
@@ -18,7 +18,7 @@ struct Change {
     model: Box<dyn Subject>,
     /// The bound with its new value, such as `deaths=1`.
     bound: String,
-    outcome: Outcome,
+    outcome: Run,
     /// Whether the search is as large as under the default bounds, if the bound was 0 and both searches are complete.
     is_idle: Option<bool>,
 }
@@ -56,7 +56,6 @@ fn sweep() -> &'static [Change] {
 
 fn changes_of(new: &dyn Fn() -> Box<dyn Subject>) -> Vec<Change> {
     let default = check(&*new(), None, &at_most(common::soak(3_300, 300_000)));
-    let default = default.run;
     let mut max_states = common::soak(700, 40_000);
     if default.complete {
         // A search in which the bound has no effect must complete.
@@ -74,11 +73,11 @@ fn changes_of(new: &dyn Fn() -> Box<dyn Subject>) -> Vec<Change> {
                 continue;
             }
             let outcome = check(&*model, None, &at_most(max_states));
-            let is_comparable = value == 0 && default.complete && outcome.run.complete;
+            let is_comparable = value == 0 && default.complete && outcome.complete;
             changes.push(Change {
                 model,
                 bound: format!("{name}={to}"),
-                is_idle: is_comparable.then_some(outcome.run.transitions == default.transitions),
+                is_idle: is_comparable.then_some(outcome.transitions == default.transitions),
                 outcome,
             });
         }
@@ -135,7 +134,7 @@ fn a_fault_is_named_exactly_if_it_never_fires() {
             continue;
         };
         let message = format!("fault never injected: {};", change.bound);
-        let mut omissions = change.outcome.run.omissions.iter();
+        let mut omissions = change.outcome.omissions.iter();
         let is_named = omissions.any(|it| it.message.starts_with(&message));
         assert_eq!(is_named, is_idle, "{}: {message}", change.model.name());
         idle += usize::from(is_idle);
@@ -173,7 +172,7 @@ fn faults_that_a_statement_allows_do_not_violate_it() {
         ),
     ] {
         let outcome = check(&*model(name, bounds), None, &limits(2));
-        let mut properties = outcome.run.properties.iter();
+        let mut properties = outcome.properties.iter();
         let verdict = properties
             .find(|it| it.name == property)
             .map(|it| it.verdict);
@@ -192,8 +191,24 @@ fn cores_hold_under_other_faults_of_the_real_network() {
         ("pullsync/uploaders", &[("losses", 2)]),
     ] {
         let outcome = check(&*model(name, bounds), None, &limits(2));
-        assert!(outcome.run.complete, "{name} {bounds:?}");
+        assert!(outcome.complete, "{name} {bounds:?}");
         assert_eq!(outcome.counterexamples, [], "{name} {bounds:?}");
+    }
+}
+
+#[test]
+fn setups_of_a_lockstep_model_can_be_lowered() {
+    let starts = |setups| {
+        let model = model("causal/buffer", &[("setups", setups), ("steps", 0)]);
+        let run = check(&*model, None, &limits(1));
+        assert_eq!(run.bounds["setups"], setups);
+        run.actions["start"]
+    };
+    assert_eq!([1, 3].map(starts), [1, 3]);
+    for setups in [0, 4] {
+        let refusal = model("causal/buffer", &[]).set_bound("setups", setups);
+        let expected = format!("setups={setups}: it must be at least 1 and at most 3");
+        assert_eq!(refusal, Err(expected));
     }
 }
 
@@ -218,6 +233,6 @@ fn causal_delivery_survives_a_partition() {
         &[("one_way_links", 4), ("crashes", 0), ("deaths", 0)],
     );
     let outcome = check(&*model, None, &limits(2));
-    assert!(outcome.run.complete);
+    assert!(outcome.complete);
     assert_eq!(outcome.counterexamples, []);
 }

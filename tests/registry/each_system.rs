@@ -11,7 +11,9 @@ use concord_search::disk::Disk;
 use concord_search::limits::Limits;
 use concord_search::model::{Kind, Verdict};
 
-use crate::runs::{Checked, checked, correct, counterexamples, limits, replay, samples, targets};
+use crate::runs::{
+    Checked, check, checked, correct, counterexamples, limits, replay, samples, targets,
+};
 pub(crate) use crate::second_opinion::stateright_finds_the_same_states_and_verdicts;
 
 /// Declares a module for each system, with a test for each function of this file. The compiler reports a function
@@ -48,20 +50,21 @@ macro_rules! test_modules {
 }
 pub(crate) use test_modules;
 
-/// Returns `run` without the fields that vary between runs.
-fn fixed(run: &Run) -> Run {
-    Run {
+/// Returns the JSON form of `run`, without the fields that vary between runs and backends.
+fn fixed(run: &Run) -> serde_json::Value {
+    let run = Run {
         seconds: 0.0,
         states_per_second: 0,
         threads: 0,
         peak_bytes: 0,
+        assurance: None,
         ..run.clone()
-    }
+    };
+    serde_json::to_value(run).expect("it has a JSON form")
 }
 
 pub(crate) fn correct_models_hold_and_are_covered(system: &System) {
-    for Checked { outcome, .. } in correct(system) {
-        let run = &outcome.run;
+    for Checked { outcome: run, .. } in correct(system) {
         assert_eq!(run.caveats(), Vec::<String>::new(), "{}", run.name());
         assert_eq!(run.failures(), Vec::<String>::new(), "{}", run.name());
         assert!(run.complete, "{}", run.name());
@@ -87,17 +90,16 @@ pub(crate) fn correct_models_do_not_deadlock(system: &System) {
             .expect("every model has this property");
         let walks = Walks::new(seed, common::sized(1, 10, 10_000), common::full(30, 100));
         let walked = subject.simulate(None, Budget::Quick, walks, &limits(1), &());
-        let found = walked.expect("it can be walked").outcome.counterexamples;
+        let found = walked.expect("it can be walked").counterexamples;
         assert_eq!(found, [], "{}, seed {seed}", subject.name());
     }
 }
 
 pub(crate) fn variants_are_caught(system: &System) {
-    for Checked { outcome, .. } in checked(system)
+    for Checked { outcome: run, .. } in checked(system)
         .iter()
         .filter(|checked| checked.variant.is_some())
     {
-        let run = &outcome.run;
         assert_eq!(run.failures(), Vec::<String>::new(), "{}", run.name());
         let expected = run.properties.iter().filter(|p| p.expected.is_some());
         let caught: Vec<_> = expected.map(|p| p.verdict).collect();
@@ -185,8 +187,8 @@ pub(crate) fn results_are_independent_of_thread_count(system: &System) {
         ..
     } in samples(system, common::full(2_000, 10_000))
     {
-        let alone = subject.check(*variant, Budget::Quick, &limits(1), &());
-        assert_eq!(fixed(&alone.run), fixed(&outcome.run));
+        let alone = check(&**subject, *variant, &limits(1));
+        assert_eq!(fixed(&alone), fixed(outcome));
         assert_eq!(alone.counterexamples, outcome.counterexamples);
     }
 }
@@ -204,10 +206,10 @@ pub(crate) fn disk_search_matches_in_memory_search(system: &System) {
         ..
     } in samples(system, 1_000)
     {
-        let disk = Disk::temporary().spill_at(outcome.run.states / 20);
+        let disk = Disk::temporary().spill_at(outcome.states / 20);
         let spilled = subject.search(*variant, Budget::Quick, &limits, &Backend::Disk(disk), &());
-        let spilled = spilled.unwrap_or_else(|error| panic!("{}: {error}", outcome.run.name()));
-        assert_eq!(fixed(&spilled.run), fixed(&outcome.run));
+        let spilled = spilled.unwrap_or_else(|error| panic!("{}: {error}", outcome.name()));
+        assert_eq!(fixed(&spilled), fixed(outcome));
         assert_eq!(spilled.counterexamples, outcome.counterexamples);
     }
 }
@@ -232,8 +234,8 @@ pub(crate) fn distributed_search_matches_single_process_search(system: &System) 
                         &(),
                     );
                     let shared =
-                        shared.unwrap_or_else(|error| panic!("{}: {error}", outcome.run.name()));
-                    assert_eq!(fixed(&shared.run), fixed(&outcome.run));
+                        shared.unwrap_or_else(|error| panic!("{}: {error}", outcome.name()));
+                    assert_eq!(fixed(&shared), fixed(outcome));
                     assert_eq!(shared.counterexamples, outcome.counterexamples);
                 }
             });
@@ -268,7 +270,7 @@ pub(crate) fn truncated_search_never_reports_holds(system: &System) {
             max_states: Some(3),
             ..limits(1)
         };
-        let run = subject.check(variant, Budget::Quick, &few, &()).run;
+        let run = check(&*subject, variant, &few);
         assert!(!run.complete, "{}", run.name());
         let proved = run.properties.iter().find(|p| p.verdict == Verdict::Holds);
         assert_eq!(proved, None, "{}", run.name());

@@ -2,7 +2,7 @@
 
 use concord::advanced::Named;
 use concord::models::invariants::{self, Counter, Event, Invariants, View};
-use concord_checker::engine::{Outcome, Walks};
+use concord_checker::engine::{Run, Walks};
 use concord_checker::registry::{Budget, Subject as _};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::RerunKind;
@@ -11,7 +11,7 @@ use concord_search::model::Verdict;
 
 use crate::runs::{check, limits, replay};
 
-fn search(model: &Named, max_states: usize) -> Outcome {
+fn search(model: &Named, max_states: usize) -> Run {
     let limits = Limits {
         max_states: Some(max_states),
         ..limits(1)
@@ -19,7 +19,7 @@ fn search(model: &Named, max_states: usize) -> Outcome {
     model.check(None, Budget::Quick, &limits, &())
 }
 
-fn walk(model: &Named, count: u64) -> Outcome {
+fn walk(model: &Named, count: u64) -> Run {
     let seed = common::seed();
     println!("seed {seed}");
     let simulated = model.simulate(
@@ -29,11 +29,11 @@ fn walk(model: &Named, count: u64) -> Outcome {
         &limits(1),
         &(),
     );
-    simulated.expect("it can be walked").outcome
+    simulated.expect("it can be walked")
 }
 
-fn verdict(outcome: &Outcome, property: &str) -> Verdict {
-    let mut properties = outcome.run.properties.iter();
+fn verdict(outcome: &Run, property: &str) -> Verdict {
+    let mut properties = outcome.properties.iter();
     properties
         .find(|it| it.name == property)
         .expect("it is checked")
@@ -46,8 +46,8 @@ fn assert_no_violation([searched, walked]: [Named; 2]) {
         search(&searched, common::full(300, 10_000)),
         walk(&walked, common::full(2, 30)),
     ] {
-        assert!(outcome.run.transitions > 10, "{}", outcome.run.model);
-        assert_eq!(outcome.counterexamples, [], "{}", outcome.run.model);
+        assert!(outcome.transitions > 10, "{}", outcome.model);
+        assert_eq!(outcome.counterexamples, [], "{}", outcome.model);
     }
 }
 
@@ -153,7 +153,7 @@ fn search_warns_if_an_exclusion_disables_another_fault() {
         None,
         &limits(1),
     );
-    let names = Vec::from_iter(outcome.run.omissions.iter().map(|it| &it.name));
+    let names = Vec::from_iter(outcome.omissions.iter().map(|it| &it.name));
     // Without uploads and crashes, nothing happens at all.
     assert_eq!(names, ["no_change", "no_fault:data_losses"]);
 }
@@ -174,7 +174,7 @@ fn every_search_finishes_with_all_its_faults() {
             verdict(&outcome, "true"),
             Verdict::Holds,
             "{}",
-            outcome.run.model
+            outcome.model
         );
     }
 }
@@ -242,8 +242,8 @@ macro_rules! assert_occur {
         let searched = [$((stringify!($searched), Event::$searched)),+];
         let walked = [$((stringify!($searched), Event::$searched),)+ $((stringify!($walked), Event::$walked)),+];
         for outcome in [search(&models(&searched)[0], 20_000), walk(&models(&walked)[1], 150)] {
-            for property in outcome.run.properties.iter().filter(|it| it.name != "built_in_invariants") {
-                assert_eq!(property.verdict, Verdict::Reached, "{} {}", outcome.run.model, property.name);
+            for property in outcome.properties.iter().filter(|it| it.name != "built_in_invariants") {
+                assert_eq!(property.verdict, Verdict::Reached, "{} {}", outcome.model, property.name);
             }
         }
     }};

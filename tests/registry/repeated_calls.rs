@@ -70,6 +70,6 @@ fn properties_hold_with_added_calls() {
         let walks = Walks::new(SEED, common::sized(1, 10, 1_000), common::full(60, 300));
         let walked =
             model(name, calls).simulate(None, Budget::Quick, walks, &Limits::default(), &());
-        assert_eq!(walked.unwrap().outcome.counterexamples, [], "{name}");
+        assert_eq!(walked.unwrap().counterexamples, [], "{name}");
     }
 }

@@ -34,7 +34,7 @@ fn networks_and_walks_take_two_to_five_nodes() {
             let bounds = [("replicas", replicas)];
             let network = model(&format!("{system}/network"), &bounds);
             let outcome = check(&*network, None, &limits);
-            assert_eq!(outcome.run.bounds["replicas"], replicas);
+            assert_eq!(outcome.bounds["replicas"], replicas);
             assert_eq!(outcome.counterexamples, [], "{system} {replicas}");
 
             let walks = Walks::mixed(seed, common::full(1, 5));
@@ -46,7 +46,7 @@ fn networks_and_walks_take_two_to_five_nodes() {
                 &(),
             );
             assert_eq!(
-                walked.expect("it can be walked").outcome.counterexamples,
+                walked.expect("it can be walked").counterexamples,
                 [],
                 "{system} {replicas}"
             );
@@ -78,13 +78,13 @@ fn added_nodes_take_part_and_converge() {
         for replicas in 2..=most {
             let bounds = [&faultless[..], &[calls, ("replicas", replicas)]].concat();
             let outcome = check(&*model(name, &bounds), None, &limits(2));
-            let mut properties = outcome.run.properties.iter();
+            let mut properties = outcome.properties.iter();
             let verdict = properties
                 .find(|it| it.name == property)
                 .map(|it| it.verdict);
             assert_eq!(verdict, Some(Verdict::Holds), "{name} {replicas}");
-            assert!(outcome.run.states > fewer_states, "{name} {replicas}");
-            fewer_states = outcome.run.states;
+            assert!(outcome.states > fewer_states, "{name} {replicas}");
+            fewer_states = outcome.states;
         }
     }
 }

@@ -6,7 +6,7 @@ use std::{env, io};
 
 use concord::cli::{Console, exit, run};
 use concord::models::SYSTEMS;
-use concord_checker::engine::{Backend, Outcome};
+use concord_checker::engine::{Backend, Run};
 use concord_checker::registry::{Budget, Claimed, Property, Subject, System, Variant};
 use concord_reports::Reports;
 use concord_search::counterexample::explanation::{Explanation, Saved};
@@ -39,7 +39,7 @@ const fn cached<const INDEX: usize>() -> System {
 }
 
 /// Returns the shared outcome of a run.
-fn outcome(subject: &dyn Subject, variant: Option<&str>, limits: &Limits) -> Outcome {
+fn outcome(subject: &dyn Subject, variant: Option<&str>, limits: &Limits) -> Run {
     let mut runs = SYSTEMS.iter().flat_map(checked);
     match runs.find(|run| run.subject.name() == subject.name() && run.variant == variant) {
         Some(run) => run.outcome.clone(),
@@ -59,7 +59,7 @@ impl Subject for Cached {
         limits: &Limits,
         _: &Backend,
         _: &dyn Observer,
-    ) -> Result<Outcome, SearchError> {
+    ) -> Result<Run, SearchError> {
         assert_eq!(budget, Budget::Quick);
         Ok(outcome(&*self.0, variant, limits))
     }

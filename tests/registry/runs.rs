@@ -3,7 +3,7 @@
 use std::sync::{LazyLock, OnceLock};
 
 use concord::models::SYSTEMS;
-use concord_checker::engine::Outcome;
+use concord_checker::engine::{Backend, Run};
 use concord_checker::registry::{Budget, Subject, System, Variant};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::Rerun;
@@ -29,12 +29,13 @@ const SLOW_MODELS: &[&str] = &[
 pub(crate) struct Checked {
     pub(crate) subject: Box<dyn Subject>,
     pub(crate) variant: Option<&'static str>,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: Run,
 }
 
 /// Checks a model at the quick bounds.
-pub(crate) fn check(subject: &dyn Subject, variant: Option<&str>, limits: &Limits) -> Outcome {
-    subject.check(variant, Budget::Quick, limits, &())
+pub(crate) fn check(subject: &dyn Subject, variant: Option<&str>, limits: &Limits) -> Run {
+    let run = subject.search(variant, Budget::Quick, limits, &Backend::Memory, &());
+    run.expect("the search is in memory")
 }
 
 /// Replays a counterexample without seeking other steps.
@@ -147,8 +148,7 @@ pub(crate) fn checked(system: &System) -> &'static [Checked] {
     let index = SYSTEMS.iter().position(|other| other.name == system.name);
     CHECKED[index.expect("it is registered")].get_or_init(|| {
         let runs = parallel::map(targets(system), |(subject, variant)| {
-            let outcome = check(&*subject, variant, &limits(2));
-            let run = &outcome.run;
+            let run = check(&*subject, variant, &limits(2));
             println!(
                 "{}: {} states in {:.1} s",
                 run.name(),
@@ -158,7 +158,7 @@ pub(crate) fn checked(system: &System) -> &'static [Checked] {
             Checked {
                 subject,
                 variant,
-                outcome,
+                outcome: run,
             }
         });
         assert!(
@@ -191,7 +191,7 @@ pub(crate) fn counterexamples(
 /// The searches are shared by all models, so a second variant of a model, or a second preset of a world, reaches no
 /// further code. The chosen run is the largest with at most `max_states` states or, if there is none, the smallest.
 pub(crate) fn samples(system: &System, max_states: usize) -> Vec<&'static Checked> {
-    let states = |run: &&Checked| run.outcome.run.states;
+    let states = |run: &&Checked| run.outcome.states;
     let groups = checked(system).chunk_by(|one, other| {
         let is_same_model = one.subject.name() == other.subject.name();
         let is_same_world = is_preset(&*one.subject) && is_preset(&*other.subject);

@@ -22,15 +22,15 @@ const SMALLER_BOUNDS: &[(&str, &str, u64)] = &[
 
 pub(crate) fn stateright_finds_the_same_states_and_verdicts(system: &System) {
     let mut searches = Vec::from_iter(correct(system));
-    searches.sort_by_key(|checked| checked.outcome.run.states);
+    searches.sort_by_key(|checked| checked.outcome.states);
     let count = common::full(1, (system.models)().len());
     for Checked {
         subject, outcome, ..
     } in &searches[..count]
     {
         match smaller(system, subject.name()) {
-            Some(subject) => compare(&*subject, &check(&*subject, None, &limits(1)).run),
-            None => compare(&**subject, &outcome.run),
+            Some(subject) => compare(&*subject, &check(&*subject, None, &limits(1))),
+            None => compare(&**subject, outcome),
         }
     }
 }

@@ -19,13 +19,8 @@ fn walks_settle_without_a_violation_on_any_number_of_threads() {
                 .simulate(None, Budget::Quick, walks, &limits(threads), &())
                 .expect("it can be walked")
         });
-        assert_eq!(one.outcome.counterexamples, [], "{}", model.name());
-        assert_eq!(
-            one.outcome.run.actions,
-            two.outcome.run.actions,
-            "{}",
-            model.name()
-        );
+        assert_eq!(one.counterexamples, [], "{}", model.name());
+        assert_eq!(one.actions, two.actions, "{}", model.name());
         let sampled = one.sampled.expect("it has goals");
         assert!(
             sampled.undecided <= sampled.walks / 100,
@@ -41,7 +36,7 @@ fn findings_of_walks_rerun_only_on_their_variants() {
     for model in SYSTEMS.iter().filter_map(walks) {
         let variant = model.faults()[0].name;
         let outcome = model.check(Some(variant), Budget::Quick, &limits(1), &());
-        assert_eq!(outcome.run.judgement(), Judgement::Pass, "{variant}");
+        assert_eq!(outcome.judgement(), Judgement::Pass, "{variant}");
         for found in &outcome.counterexamples {
             let text = serde_json::to_string(found).expect("it has a JSON form");
             let read: Counterexample = serde_json::from_str(&text).expect("it is read from that");

@@ -39,7 +39,7 @@ pub(crate) fn grown(criterion: &mut Criterion) {
                 b.iter(|| {
                     let model = Description::of(black_box(&grid));
                     let outcome = search_unaudited(&model, JOB, &limits, &Backend::Memory, &());
-                    let run = outcome.expect("the search is in memory").run;
+                    let run = outcome.expect("the search is in memory");
                     assert_eq!(run.states as u64, states);
                 });
             },

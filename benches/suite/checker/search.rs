@@ -139,10 +139,12 @@ impl Search {
             (_, Some((disk, _directory))) => subject
                 .search(None, budget, &limits, &Backend::Disk(disk), &())
                 .expect("the disk is writable"),
-            (_, None) => subject.check(None, budget, &limits, &()),
+            (_, None) => subject
+                .search(None, budget, &limits, &Backend::Memory, &())
+                .expect("the search is in memory"),
         };
-        assert_eq!(outcome.run.judgement(), Judgement::Pass);
-        outcome.run.states
+        assert_eq!(outcome.judgement(), Judgement::Pass);
+        outcome.states
     }
 
     fn memory(self) -> Option<usize> {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use concord_checker::Check;
 use concord_checker::cluster::letter;
+use concord_checker::extension::CheckExtension as _;
 use concord_search::model::{Bound, Bounds, Checkable, Claim, Lane, Mark};
 use concord_search::panics::catch_panic;
 use concord_search::restriction::Restriction;

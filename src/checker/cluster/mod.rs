@@ -52,8 +52,7 @@ mod bounds;
 mod change;
 mod departures;
 mod environment;
-#[doc(hidden)]
-pub mod extension;
+pub(crate) mod extension;
 mod interruption;
 mod link_fault;
 mod logged;
@@ -63,8 +62,7 @@ mod outage;
 mod predicates;
 mod protocol;
 mod replica;
-#[doc(hidden)]
-pub mod saved_counterexamples;
+pub(crate) mod saved_counterexamples;
 mod shown;
 mod state;
 mod structural;

@@ -16,6 +16,7 @@
 
 use std::borrow::Cow;
 
+#[cfg(feature = "registry")]
 use concord_search::model::Bounds;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -39,7 +40,8 @@ pub(super) const IDENTICAL_CALLS: &str = "identical_calls";
 /// Returns the further bound that the replay of a counterexample needs, given its bounds and those that differ from
 /// the model's.
 #[must_use]
-pub fn implied_bound(saved: &Bounds, changed: &Bounds) -> Option<(String, u64)> {
+#[cfg(feature = "registry")]
+pub(crate) fn implied_bound(saved: &Bounds, changed: &Bounds) -> Option<(String, u64)> {
     // Clusters without the bound `backups` are from releases whose added calls were identical.
     let is_earlier = saved.contains_key("failed_publications") && !saved.contains_key("backups");
     (is_earlier && changed.contains_key("calls")).then(|| (IDENTICAL_CALLS.to_owned(), 1))

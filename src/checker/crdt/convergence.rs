@@ -22,6 +22,7 @@ use super::schedule::{Schedule, replay};
 use super::spec::Specification;
 use super::{Replicated, Violation};
 use crate::engine::check::Check;
+use crate::engine::extension::CheckExtension as _;
 
 /// Checks that a [`Replicated`] type converges, does not panic, and satisfies its specifications and invariants.
 ///

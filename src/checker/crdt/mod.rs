@@ -47,8 +47,7 @@ mod convergence;
 mod coverage;
 mod diagnosis;
 mod executor;
-#[doc(hidden)]
-pub mod extension;
+pub(crate) mod extension;
 mod history;
 mod invariant;
 mod live;

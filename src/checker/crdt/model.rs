@@ -30,6 +30,7 @@ use super::state::{State, Step};
 use super::{coverage, diagnosis, reduction};
 use crate::cluster::letter;
 use crate::engine::check::Check;
+use crate::engine::extension::CheckExtension as _;
 use crate::engine::simulation::recording::session_marks;
 
 /// The maximum number of times that the determinism audit repeats a new input. It is lower than for other models,

@@ -90,7 +90,8 @@ impl NetworkTable {
                     .is_some_and(|it| network.includes(it.network()))
             };
             if let (None, Some(other)) = (report.violation(), found.iter().find(applies)) {
-                report.outcome = other.outcome.clone();
+                report.violations.extend(other.violation().cloned());
+                report.run.error = None;
             }
         }
         NetworkTable {
@@ -197,7 +198,7 @@ impl Serialize for NetworkTable {
         let first = &self.rows[0].1;
         let rows = self.rows.iter();
         let table = json!({
-            "name": first.name,
+            "name": first.run.model,
             "replicas": first.bounds.replicas,
             "rows": Vec::from_iter(rows.map(|(network, report)| self.row_json(*network, report))),
             "weakest": self.weakest(),
@@ -210,7 +211,7 @@ impl Display for NetworkTable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let first = &self.rows[0].1;
         let replicas = counted(first.bounds.replicas, "replica");
-        writeln!(f, "{} ({replicas})", first.name)?;
+        writeln!(f, "{} ({replicas})", first.run.model)?;
         for (network, report) in &self.rows {
             writeln!(f, "  {network:<35} {}", report.summary())?;
             let unchecked = self.unchecked(*network).join(", ");
@@ -229,7 +230,7 @@ impl Display for NetworkTable {
             .filter(|(network, _)| weakest.contains(network))
         {
             writeln!(f, "restrictions: {}", report.restrictions().join("; "))?;
-            if let Some(sampling) = &report.sampling {
+            if let Some(sampling) = report.sampling() {
                 writeln!(f, "sampled: {sampling}")?;
             }
         }

@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Debug, Display};
 
+use concord_search::counterexample::format::{CORRECT, Origin};
+use concord_search::limits::Stop;
 use concord_search::model::Verdict;
 use concord_search::omission::Omission;
 use concord_search::readable::{counted, visible};
@@ -12,31 +14,19 @@ use super::bounds::Bounds;
 use super::model::ConvergenceModel;
 use super::violation::Violation;
 use crate::engine::checked::write_wrapped;
-use crate::engine::report::caveats;
+use crate::engine::report::Run;
 
 /// The verdict on a replicated type, with the executions that it covers.
 #[derive(Clone)]
 pub struct Report {
-    pub(super) name: String,
+    pub(super) run: Run,
     pub(super) bounds: Bounds,
     pub(super) exhaustive: Option<Exhaustive>,
-    pub(super) sampling: Option<Sampling>,
-    /// The violations of a check that has kept going, or that a walk has ended.
+    /// The number of operations of the last search, which a limit may have ended.
+    pub(super) operations: usize,
     pub(super) violations: Vec<Violation>,
+    /// The texts of the run's restrictions.
     pub(super) restrictions: Vec<String>,
-    pub(super) omissions: Vec<Omission>,
-    pub(super) cuts: Vec<String>,
-    pub(super) outcome: Outcome,
-}
-
-#[derive(Clone)]
-pub(super) enum Outcome {
-    Holds,
-    Violated(Violation),
-    /// The check is inconclusive for this reason: a limit has ended or cut it, or it has an omission.
-    Inconclusive(String),
-    /// The type or the bounds cannot be checked.
-    Error(String),
 }
 
 /// The size of the largest exhaustive search that finished without a violation.
@@ -66,15 +56,15 @@ impl Report {
     /// Creates the report of a check that has not begun.
     pub(super) fn new(model: &ConvergenceModel) -> Self {
         Report {
-            name: model.name.clone(),
+            run: Run::new(&Origin {
+                model: &model.name,
+                variant: CORRECT,
+            }),
             bounds: model.bounds,
             exhaustive: None,
-            sampling: None,
+            operations: 0,
             violations: Vec::new(),
             restrictions: Vec::new(),
-            omissions: Vec::new(),
-            cuts: Vec::new(),
-            outcome: Outcome::Holds,
         }
     }
 
@@ -99,38 +89,32 @@ impl Report {
     /// [omission](Report::omissions) is not allowed.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        match self.outcome {
-            Outcome::Holds => Verdict::Holds,
-            Outcome::Violated(_) => Verdict::Violated,
-            Outcome::Inconclusive(_) | Outcome::Error(_) => Verdict::Unknown,
+        let run = &self.run;
+        if self.violation().is_some() {
+            Verdict::Violated
+        } else if run.error.is_none() && run.stop.is_none() && run.has_full_extent() {
+            Verdict::Holds
+        } else {
+            Verdict::Unknown
         }
     }
 
     /// Returns the violation, if any. If the exhaustive search found it, it has the fewest possible operations.
     #[must_use]
     pub fn violation(&self) -> Option<&Violation> {
-        match &self.outcome {
-            Outcome::Violated(violation) => Some(violation),
-            _ => None,
-        }
+        self.violations.first()
     }
 
     /// Returns one violation for each cause. Only a check that [keeps going](super::Convergence::keep_going) has several.
     #[must_use]
     pub fn violations(&self) -> &[Violation] {
-        match (&self.violations[..], self.violation()) {
-            ([], Some(violation)) => std::slice::from_ref(violation),
-            (all, _) => all,
-        }
+        &self.violations
     }
 
     /// Returns why the type could not be checked, such as nondeterminism or unsupported bounds.
     #[must_use]
     pub fn error(&self) -> Option<&str> {
-        match &self.outcome {
-            Outcome::Error(why) => Some(why),
-            _ => None,
-        }
+        self.run.error.as_deref()
     }
 
     /// Returns the size of the largest exhaustive search that finished without a violation, if any.
@@ -142,7 +126,7 @@ impl Report {
     /// Returns statistics of the random walks, if there were any.
     #[must_use]
     pub fn sampled(&self) -> Option<Sampled> {
-        self.sampling.as_ref().map(|sampling| Sampled {
+        self.sampling().map(|sampling| Sampled {
             walks: sampling.walks,
             operations: sampling.max_operations,
             seed: sampling.seed,
@@ -159,19 +143,24 @@ impl Report {
     /// Returns the things that the check has not exercised, such as concurrent updates. A violation has none.
     #[must_use]
     pub fn omissions(&self) -> &[Omission] {
-        self.unless_violated(&self.omissions)
+        self.unless_violated(&self.run.omissions)
     }
 
     /// Returns the parts of the default extent that a limit has cut short, such as the walks. A violation has none.
     #[must_use]
     pub fn cuts(&self) -> &[String] {
-        self.unless_violated(&self.cuts)
+        self.unless_violated(&self.run.cuts)
     }
 
     /// Writes the cuts and the omissions.
     pub(super) fn write_caveats(&self, f: &mut fmt::Formatter<'_>, indent: &str) -> fmt::Result {
-        let lines = caveats(self.cuts(), self.omissions());
-        (lines.iter()).try_for_each(|line| writeln!(f, "{indent}{}", visible(line)))
+        let lines = self.run.caveats();
+        let mut lines = self.unless_violated(&lines).iter();
+        lines.try_for_each(|line| writeln!(f, "{indent}{}", visible(line)))
+    }
+
+    pub(super) fn sampling(&self) -> Option<&Sampling> {
+        self.run.sampled.as_ref().filter(|it| it.walks > 0)
     }
 
     fn unless_violated<'a, T>(&self, caveats: &'a [T]) -> &'a [T] {
@@ -184,26 +173,42 @@ impl Report {
 
     /// Returns the verdict with its reason or extent, in one line.
     pub(super) fn summary(&self) -> String {
-        match &self.outcome {
-            Outcome::Holds => {
-                let operations = self.exhaustive.map_or(0, |it| it.operations);
-                format!("holds up to {}", counted(operations, "operation"))
-            }
-            Outcome::Violated(violation) => {
-                let operations = counted(violation.operations(), "operation");
-                let steps = counted(violation.counterexample().steps.len(), "step");
-                let property = violation.property();
-                format!("{property} is violated with {operations} in {steps}")
-            }
-            Outcome::Inconclusive(why) => format!("inconclusive: {why}"),
-            Outcome::Error(why) => format!("error: {why}"),
+        if let Some(violation) = self.violation() {
+            let operations = counted(violation.operations(), "operation");
+            let steps = counted(violation.counterexample().steps.len(), "step");
+            let property = violation.property();
+            format!("{property} is violated with {operations} in {steps}")
+        } else if let Some(why) = self.error() {
+            format!("error: {why}")
+        } else if let Some(stop) = self.run.stop {
+            let limit = match stop {
+                Stop::States => "the state limit",
+                Stop::Time => "the timeout",
+                Stop::Memory => "the memory limit",
+                Stop::Interrupt => "an interrupt",
+            };
+            let operations = counted(self.operations, "operation");
+            format!("inconclusive: {limit} ended the search with {operations}")
+        } else if !self.run.cuts.is_empty() {
+            "inconclusive: a limit has cut the check short".to_owned()
+        } else if !self.run.has_full_extent() {
+            "inconclusive: the check has exercised too little".to_owned()
+        } else {
+            let operations = self.exhaustive.map_or(0, |it| it.operations);
+            format!("holds up to {}", counted(operations, "operation"))
         }
     }
 }
 
 impl Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{} ({}): {}", self.name, self.bounds, self.summary())?;
+        writeln!(
+            f,
+            "{} ({}): {}",
+            self.run.model,
+            self.bounds,
+            self.summary()
+        )?;
         if let Some(exhaustive) = self.exhaustive {
             let operations = counted(exhaustive.operations, "operation");
             let states = counted(exhaustive.states, "state");
@@ -213,7 +218,7 @@ impl Display for Report {
                 "  exhaustive: up to {operations} ({states}, {reactions})"
             )?;
         }
-        if let Some(sampling) = &self.sampling {
+        if let Some(sampling) = self.sampling() {
             write_wrapped(f, &format!("  sampled: {sampling}"))?;
         }
         if !self.restrictions().is_empty() {
@@ -222,10 +227,7 @@ impl Display for Report {
                 &format!("  restrictions: {}", self.restrictions().join("; ")),
             )?;
         }
-        let sampling = self
-            .sampling
-            .as_ref()
-            .filter(|_| self.violation().is_none());
+        let sampling = self.sampling().filter(|_| self.violation().is_none());
         if let Some(line) = sampling.and_then(Sampling::restrictions_line) {
             write_wrapped(f, &format!("  {line}"))?;
         }

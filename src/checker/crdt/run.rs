@@ -1,22 +1,23 @@
-//! Runs the plan of a [`Convergence`](super::Convergence), and turns its findings into a [`Report`].
+//! Runs the plan of a [`Convergence`](super::Convergence), and returns its [`Report`].
 
 use std::sync::Arc;
 
 use concord_search::invalid::catch_mistake;
-use concord_search::limits::{Limits, Stop};
-use concord_search::model::{Description, Verdict};
+use concord_search::limits::Limits;
+use concord_search::model::Description;
 use concord_search::omission;
-use concord_search::readable::counted;
 use concord_search::simulator::Simulator as _;
 
 use super::bounds::{OPERATIONS, OVERTAKEN};
 use super::live::Reach;
 use super::model::ConvergenceModel;
-use super::report::{Exhaustive, Outcome, Report};
+use super::report::{Exhaustive, Report};
 use super::violation::Violation;
-use crate::engine::findings::{Findings, Job};
+use crate::engine::extension::CheckExtension as _;
+use crate::engine::findings::Job;
 use crate::engine::plan::stages::{self, Budget, OpenBound};
 use crate::engine::plan::{Change, DEFAULT_MEMORY, DEFAULT_WALKS, Plan};
+use crate::engine::report::Run;
 use crate::engine::run::Search;
 use crate::engine::simulation::Walks;
 use crate::engine::simulation::campaign::{isolated, scope};
@@ -44,7 +45,8 @@ pub(super) struct Settings {
 pub(super) fn run(model: &ConvergenceModel, settings: &Settings, runs: u32) -> Report {
     let mut report = Report::new(model);
     let result = catch_mistake(|| settings.run(model, runs, &mut report));
-    report.outcome = result.unwrap_or_else(|error| Outcome::Error(error.to_string()));
+    let result = result.unwrap_or_else(|error| Err(error.to_string()));
+    report.run.error = result.err();
     report
 }
 
@@ -61,10 +63,9 @@ impl Settings {
         operations.map_or(Reach::Unlimited, Reach::Operations)
     }
 
-    fn run(&self, model: &ConvergenceModel, runs: u32, report: &mut Report) -> Outcome {
-        if let Err(why) = model.validate() {
-            return Outcome::Error(why);
-        }
+    /// Fills in the report, or returns why the type cannot be checked.
+    fn run(&self, model: &ConvergenceModel, runs: u32, report: &mut Report) -> Result<(), String> {
+        model.validate()?;
         let mut limits = self.limits.clone();
         limits.timeout = limits.timeout.map(|timeout| timeout / runs);
         let mut budget = None;
@@ -111,39 +112,21 @@ impl Settings {
                 reactions: model.reactions(),
             })
         });
-        report.sampling = findings.sampled.clone().filter(|it| it.walks > 0);
-        match violations(model, reach, &findings) {
-            Ok(violations) => report.violations = violations,
-            Err(why) => return Outcome::Error(why),
+        // After an error, the report shows only how far the check has got.
+        report.run.sampled.clone_from(&findings.run.sampled);
+        if let Some(why) = findings.failure() {
+            return Err(why.to_owned());
         }
-        self.outcome(model, findings, report)
-    }
-
-    /// Adds the caveats to a report that has its violations, and returns its verdict.
-    fn outcome(
-        &self,
-        model: &ConvergenceModel,
-        findings: Findings,
-        report: &mut Report,
-    ) -> Outcome {
-        if let Some(first) = report.violations.first() {
-            return Outcome::Violated(first.clone());
-        }
-        let restrictions = findings.assurance.iter().flat_map(|it| &it.restrictions);
+        let last = with_changes(model, &findings.changes);
+        let description = describe(&last, reach);
+        let mut run = findings.finish(&description, job(model));
+        report.violations = violations(model, reach, &last, &description, &run)?;
+        report.operations = last.bounds.operations;
+        let restrictions = run.assurance.iter().flat_map(|it| &it.restrictions);
         report.restrictions = restrictions.map(ToString::to_string).collect();
-        report.cuts = findings.run.cuts;
-        report.omissions = findings.run.omissions;
-        omission::allow(&mut report.omissions, &self.allowed);
-        if let Some(stop) = findings.stop {
-            let operations = with_changes(model, &findings.changes).bounds.operations;
-            Outcome::Inconclusive(stopped(stop, operations))
-        } else if !report.cuts.is_empty() {
-            Outcome::Inconclusive("a limit has cut the check short".to_owned())
-        } else if !omission::are_allowed(&report.omissions) {
-            Outcome::Inconclusive("the check has exercised too little".to_owned())
-        } else {
-            Outcome::Holds
-        }
+        omission::allow(&mut run.omissions, &self.allowed);
+        report.run = run;
+        Ok(())
     }
 }
 
@@ -151,28 +134,21 @@ impl Settings {
 fn violations(
     model: &ConvergenceModel,
     reach: Reach,
-    findings: &Findings,
+    searched: &ConvergenceModel,
+    description: &Description<'static>,
+    run: &Run,
 ) -> Result<Vec<Violation>, String> {
-    if let Some(why) = findings.failure() {
-        return Err(why.to_owned());
-    }
-    let searched = with_changes(model, &findings.changes);
-    let description = describe(&searched, reach);
-    let violated = findings
-        .properties
-        .iter()
-        .filter(|it| it.verdict == Verdict::Violated);
-    let paths = violated.filter_map(|it| it.record(&description, job(model)));
+    let paths = run.counterexamples.iter().filter(|it| !it.is_simulated());
     let mut violations = Vec::new();
     if let Some(found) = paths.min_by_key(|found| found.steps.len()) {
         let steps: Vec<_> = found.steps.iter().map(|step| &*step.text).collect();
         let error = format!("the check failed at: {}", steps.join(", "));
-        violations.push(Violation::new(&searched, &description, found).ok_or(error)?);
+        violations.push(Violation::new(searched, description, found.clone()).ok_or(error)?);
     }
     let simulator = &model.simulator(reach);
     let scope = scope(&describe(model, reach), simulator);
     let known = violations.first().cloned();
-    for saved in &findings.simulated {
+    for saved in &run.findings {
         let violation = isolated(|| Violation::simulated(simulator, scope.clone(), saved.clone()));
         let is_new =
             |found: &Violation| known.as_ref().map(Violation::cause) != Some(found.cause());
@@ -206,15 +182,4 @@ pub(super) fn describe(model: &ConvergenceModel, reach: Reach) -> Description<'s
     let simulator = Arc::new(model.simulator(reach));
     let (model, options) = model.clone().check().simulator(simulator).erase();
     Description::new(model, options)
-}
-
-fn stopped(stop: Stop, operations: usize) -> String {
-    let limit = match stop {
-        Stop::States => "the state limit",
-        Stop::Time => "the timeout",
-        Stop::Memory => "the memory limit",
-        Stop::Interrupt => "an interrupt",
-    };
-    let operations = counted(operations, "operation");
-    format!("{limit} ended the search with {operations}")
 }

@@ -9,7 +9,6 @@ use std::time::Duration;
 use concord_distributed::Process;
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::Rerun;
-use concord_search::diagnostics::Diagnostics;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::fairness::Strength;
@@ -19,9 +18,8 @@ use concord_search::model::{
     Parameter, Premise, Property, PropertyInfo, SearchCode, Searchable, Settings, Stated, Typed,
 };
 use concord_search::omission::Omission;
-use concord_search::proof::{Method, Prover};
+use concord_search::proof::Method;
 use concord_search::restriction::Restriction;
-use concord_search::simulator::Simulator;
 use stateright::{Model, Representative};
 
 use super::backend::Backend;
@@ -134,27 +132,6 @@ impl<M: Model + 'static> Check<M> {
         Self::with(Definition::precompiled(), model)
     }
 
-    /// Starts the [precompiled](Check::precompiled) check of a model that contains this one. It keeps only the
-    /// parameters and the restrictions.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn wrapped<W: Checkable>(
-        self,
-        wrap: impl FnOnce(M) -> W,
-        inner: fn(&mut W) -> &mut M,
-    ) -> Check<W> {
-        let mut check = Check::precompiled(wrap(self.model));
-        check.definition.restrictions = self.definition.restrictions;
-        for Parameter { name, get, set } in self.definition.parameters {
-            check.definition.parameters.push(Parameter {
-                name,
-                get: Box::new(move |model| get(inner(model))),
-                set: Box::new(move |model, to| set(inner(model), to)),
-            });
-        }
-        check
-    }
-
     pub(crate) fn with(definition: Definition<M>, model: M) -> Self {
         Check {
             model,
@@ -178,47 +155,11 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Sets the audit without which the check gives no verdict, and the source of hints for an unfinished search.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn diagnostics(mut self, diagnostics: Arc<dyn Diagnostics>) -> Self {
-        self.definition.diagnostics = Some(diagnostics);
-        self
-    }
-
-    /// Sets the source of the model's live executions, which replace walks through its states.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn simulator(mut self, simulator: Arc<dyn Simulator>) -> Self {
-        self.definition.simulator = Some(simulator);
-        self
-    }
-
-    /// Sets the function that returns the prover of the model under its current bounds.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn prover(
-        mut self,
-        prover: impl Fn(&M) -> Arc<dyn Prover> + Send + Sync + 'static,
-    ) -> Self {
-        self.definition.prover = Some(Box::new(prover));
-        self
-    }
-
     /// Sets the method by which nodes are checked. By default, a check in memory without a maximum number of states or a
     /// maximum depth tries the pair invariant first.
     #[must_use]
     pub fn method(mut self, method: Method) -> Self {
         self.options.method = method;
-        self
-    }
-
-    /// Allows the reduced search of a cluster, whose conditions are in `docs/internals/cluster-model.md`. Any later
-    /// property, premise or fairness constraint withdraws that.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn reducible(mut self) -> Self {
-        self.definition.reducible = Some(self.definition.closures());
         self
     }
 
@@ -704,29 +645,6 @@ impl<M: Model + 'static> Check<M> {
             strength,
             Box::new(move |_, _, action, keys, add| {
                 if let Some(key) = key(action) {
-                    add(keys.number(&key));
-                }
-            }),
-        ));
-        self
-    }
-
-    /// Assumes strong fairness for groups of a cluster's transitions, where the source state decides which groups a
-    /// transition is in. `groups` may read only the acting node and its client, because transitions are memoized.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn strongly_fair_transitions<K>(
-        mut self,
-        groups: impl Fn(&M, &M::State, &M::Action) -> Vec<K> + Send + Sync + 'static,
-    ) -> Self
-    where
-        K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
-    {
-        self.definition.groups.push((
-            Strength::Strong,
-            Box::new(move |model, state, action, keys, add| {
-                let state = state.expect("a cluster passes the source state");
-                for key in groups(model, state, action) {
                     add(keys.number(&key));
                 }
             }),

@@ -15,7 +15,7 @@ use concord_search::sampling::Sampling;
 use stateright::Model;
 
 use super::findings::{Findings, Job};
-use super::report::{self, Run, Strategy};
+use super::report::{PropertyVerdict, Run, Strategy};
 use super::vacuity;
 
 /// The result of running a [`Check`](crate::Check): state counts, and each property's verdict and path.
@@ -27,28 +27,21 @@ pub struct Checked<M: Model> {
 
 type Paths<M> = Vec<Option<Path<M>>>;
 
-/// The non-generic part of a check's result: counts, verdicts and counterexamples as text.
+/// The non-generic part of a check's result: its run, and what only its text needs.
 struct Summary {
     run: Run,
     has_depth: bool,
-    error: Option<String>,
-    stop: Option<Stop>,
-    notices: Vec<Notice>,
-    assurance: Option<Assurance>,
     options: Options,
-    properties: Vec<PropertyResult>,
+    /// The details of each property, in the order of the run.
+    details: Vec<Details>,
     /// The note that liveness was checked without fairness, if no action is fair.
     assumption: Option<&'static str>,
-    sampled: Option<Sampling>,
-    findings: Vec<Saved>,
 }
 
-struct PropertyResult {
+struct Details {
     doc: Property,
-    verdict: Verdict,
-    checked_by: Vec<&'static str>,
+    /// The path that violates the property, or shows why it is undecided.
     path: Option<(Counterexample, Explanation)>,
-    why: Option<String>,
 }
 
 /// A path through a model from an initial state: a counterexample, or an example of a `sometimes` property.
@@ -86,20 +79,20 @@ impl<M: Model> Checked<M> {
     /// Returns whether the search explored every reachable state, or a pair invariant covers them.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        self.summary.run.complete && !self.summary.notices.contains(&Notice::Decided)
+        self.summary.run.complete && !self.summary.run.notices.contains(&Notice::Decided)
     }
 
     /// Returns why the model could not be checked, such as a missing initial state. All verdicts are then unknown.
     #[must_use]
     pub fn error(&self) -> Option<&str> {
-        self.summary.error.as_deref()
+        self.summary.run.error.as_deref()
     }
 
     /// Returns how states were compared, whether the space was reduced or cut, and any restrictions. Returns `None` after
     /// an [error](Checked::error).
     #[must_use]
     pub fn assurance(&self) -> Option<&Assurance> {
-        self.summary.assurance.as_ref()
+        self.summary.run.assurance.as_ref()
     }
 
     /// Returns the things that the check has not exercised. It holds only if they are all [allowed](crate::Check::allow).
@@ -118,13 +111,13 @@ impl<M: Model> Checked<M> {
     /// Returns the extent of the random walks of a CRDT or of nodes, if there were any.
     #[must_use]
     pub fn sampled(&self) -> Option<&Sampling> {
-        self.summary.sampled.as_ref()
+        self.summary.run.sampled.as_ref()
     }
 
     /// Returns the counterexample of each of the [walks' findings](Sampling::findings). They have no [`Checked::path`].
     #[must_use]
     pub fn findings(&self) -> &[Saved] {
-        &self.summary.findings
+        &self.summary.run.findings
     }
 
     /// Returns the verdict on a property.
@@ -135,7 +128,7 @@ impl<M: Model> Checked<M> {
     #[must_use]
     #[track_caller]
     pub fn verdict(&self, name: &str) -> Verdict {
-        self.summary.properties[self.summary.index(name)].verdict
+        self.summary.run.properties[self.summary.index(name)].verdict
     }
 
     /// Returns the methods that have checked a property: `bfs` for the search, `pairs` for the pair invariant, and
@@ -147,7 +140,7 @@ impl<M: Model> Checked<M> {
     #[must_use]
     #[track_caller]
     pub fn checked_by(&self, name: &str) -> &[&'static str] {
-        &self.summary.properties[self.summary.index(name)].checked_by
+        &self.summary.run.properties[self.summary.index(name)].checked_by
     }
 
     /// Returns a property's counterexample, or the example of a reached `sometimes`. A path without a cycle is a
@@ -184,9 +177,9 @@ impl<M: Model> Checked<M> {
     #[must_use]
     #[track_caller]
     pub fn counterexample(&self, name: &str) -> Option<&Counterexample> {
-        let result = &self.summary.properties[self.summary.index(name)];
-        let (found, _) = result.path.as_ref()?;
-        (result.verdict == Verdict::Violated).then_some(found)
+        let details = &self.summary.details[self.summary.index(name)];
+        let (found, _) = details.path.as_ref()?;
+        (self.verdict(name) == Verdict::Violated).then_some(found)
     }
 
     /// Returns whether every property holds, every `sometimes` was reached, no limit has ended or [cut](Checked::cuts)
@@ -194,24 +187,23 @@ impl<M: Model> Checked<M> {
     #[must_use]
     pub fn holds(&self) -> bool {
         let run = &self.summary.run;
-        let is_met = |result: &PropertyResult| match result.verdict {
+        let is_met = |property: &PropertyVerdict| match property.verdict {
             Verdict::Holds | Verdict::Reached => true,
             Verdict::Unreached => {
-                let name = vacuity::unreached(result.doc.name).name;
+                let name = vacuity::unreached(&property.name).name;
                 run.omissions
                     .iter()
                     .any(|it| it.is_allowed && it.name == name)
             }
             Verdict::Violated | Verdict::Unknown => false,
         };
-        run.complete && run.has_full_extent() && self.summary.properties.iter().all(is_met)
+        run.complete && run.has_full_extent() && run.properties.iter().all(is_met)
     }
 
-    /// Returns whether any property is violated.
-    #[doc(hidden)]
+    /// Returns whether any property is violated. A check that does not [hold](Checked::holds) may also be inconclusive.
     #[must_use]
     pub fn has_violation(&self) -> bool {
-        self.summary.has(Verdict::Violated)
+        self.summary.run.has(Verdict::Violated)
     }
 
     /// Asserts that the check [holds](Checked::holds).
@@ -252,10 +244,7 @@ impl<M: Searchable> Checked<M> {
 
 impl Summary {
     fn new(model: &Description<'_>, job: Job<'_>, findings: Findings) -> Self {
-        let error = findings.error().map(str::to_owned);
-        let is_simulation = findings.run.is_by(Strategy::Simulation);
-        let properties = findings.properties.into_iter().map(|finding| {
-            let is_unchecked = is_simulation && finding.checked_by.is_empty();
+        let details = findings.properties.iter().map(|finding| {
             // Explaining the path to a witness, which is never shown, can cost more than a small search.
             let is_shown = matches!(finding.verdict, Verdict::Violated | Verdict::Unknown);
             let shown = finding.path.as_ref().filter(|_| is_shown);
@@ -265,35 +254,24 @@ impl Summary {
                 Some((found, explanation))
             });
             let name = finding.property.doc.name;
-            let mut simulated = findings.simulated.iter();
+            let mut simulated = findings.run.findings.iter();
             let simulated = simulated.find(|saved| saved.counterexample.property == name);
-            PropertyResult {
+            Details {
                 doc: finding.property.doc,
-                verdict: finding.verdict,
-                checked_by: finding.checked_by.iter().map(|it| it.name()).collect(),
                 path: searched.or_else(|| {
                     let saved = simulated?.clone();
                     Some((saved.counterexample, saved.explanation?))
                 }),
-                why: finding
-                    .why
-                    .or_else(|| is_unchecked.then(|| "no walk checks it".to_owned())),
             }
         });
         let mut declared = model.properties.iter().filter_map(|p| p.fairness);
         let is_unfair = !model.schema().has_selectors
             && declared.all(|fair| fair.weak.is_empty() && fair.strong.is_empty());
         Summary {
-            run: findings.run,
+            details: details.collect(),
             has_depth: findings.has_depth,
-            error,
-            stop: findings.stop,
-            notices: findings.notices,
-            assurance: findings.assurance,
+            run: findings.finish(model, job),
             options: model.options,
-            properties: properties.collect(),
-            sampled: findings.sampled,
-            findings: findings.simulated,
             assumption: (model.has_liveness && is_unfair).then_some(match model.options.may_stop {
                 true => "no fairness is assumed, and a path may stutter in any state",
                 false => "no fairness is assumed, but a path continues while an action is enabled",
@@ -301,39 +279,22 @@ impl Summary {
         }
     }
 
-    fn write_bounds(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let bounds = match &self.assurance {
-            Some(assurance) => assurance.bounds_text(&self.run.bounds),
-            // Walks on live replicas exceed the bounds, and report their own extent.
-            None if self.sampled.as_ref().is_some_and(|it| it.max_nodes > 0) => return Ok(()),
-            None => readable::bounds(&self.run.bounds),
-        };
-        if bounds.is_empty() {
-            return Ok(());
-        }
-        write_wrapped(f, &format!("bounds: {bounds}"))
-    }
-
     fn write_caveats(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.has(Verdict::Violated) {
+        if self.run.has(Verdict::Violated) {
             return Ok(());
         }
-        for line in report::caveats(&self.run.cuts, &self.run.omissions) {
+        for line in self.run.caveats() {
             writeln!(f, "{}", readable::visible(&line))?;
         }
-        if !self.run.has_full_extent() && !self.has(Verdict::Unreached) {
+        if !self.run.has_full_extent() && !self.run.has(Verdict::Unreached) {
             writeln!(f, "the check is inconclusive")?;
         }
         Ok(())
     }
 
-    fn has(&self, verdict: Verdict) -> bool {
-        self.properties.iter().any(|p| p.verdict == verdict)
-    }
-
     #[track_caller]
     fn index(&self, name: &str) -> usize {
-        let names: Vec<_> = self.properties.iter().map(|p| p.doc.name).collect();
+        let names: Vec<_> = self.details.iter().map(|it| it.doc.name).collect();
         let index = names.iter().position(|known| *known == name);
         index.unwrap_or_else(|| panic!("there is no property {name:?}, only {names:?}"))
     }
@@ -355,7 +316,7 @@ impl Display for Summary {
             depth,
             ..
         } = &self.run;
-        if let Some(why) = &self.error {
+        if let Some(why) = &self.run.error {
             return writeln!(f, "{model}: error: {why}");
         }
         write!(f, "{model}: {states} states, {transitions} transitions")?;
@@ -363,31 +324,29 @@ impl Display for Summary {
             write!(f, ", depth {depth}")?;
         }
         writeln!(f)?;
-        if self.has(Verdict::Holds) || !self.has(Verdict::Violated) {
-            self.write_bounds(f)?;
+        if self.run.has(Verdict::Holds) || !self.run.has(Verdict::Violated) {
+            let bounds = self.run.bounds_text();
+            if !bounds.is_empty() {
+                write_wrapped(f, &format!("bounds: {bounds}"))?;
+            }
         }
-        let write_notices = |f: &mut fmt::Formatter<'_>, is_selected: fn(&Notice) -> bool| {
-            let mut selected = self.notices.iter().filter(|notice| is_selected(notice));
-            selected.try_for_each(|notice| writeln!(f, "{notice}"))
-        };
-        write_notices(f, |notice| {
-            !matches!(notice, Notice::Growth(_) | Notice::Audit(_))
-        })?;
-        let has_failed = self.properties.iter().any(|p| p.doc.name == COMPUTABLE);
-        let is_simulation = self.run.is_by(Strategy::Simulation);
-        let end = match self.stop {
+        for notice in &self.run.notices {
+            writeln!(f, "{notice}")?;
+        }
+        let has_failed = self.details.iter().any(|it| it.doc.name == COMPUTABLE);
+        let is_simulation = self.run.strategy == Strategy::Simulation;
+        let has_disk_failed = matches!(self.run.notices.last(), Some(Notice::DiskFailed(_)));
+        let end = match self.run.stop {
             _ if self.run.complete => None,
             Some(Stop::States) => Some("the state limit"),
             Some(Stop::Time) => Some("the time limit"),
-            Some(Stop::Memory) if matches!(self.notices.last(), Some(Notice::DiskFailed(_))) => {
-                Some("a disk failure or limit")
-            }
+            Some(Stop::Memory) if has_disk_failed => Some("a disk failure or limit"),
             Some(Stop::Memory) => Some("the memory limit"),
             Some(Stop::Interrupt) => Some("an interrupt"),
-            None if is_simulation || self.run.is_by(Strategy::Pairs) => None,
-            None if self.notices.contains(&Notice::Decided) => None,
+            None if is_simulation || self.run.strategy == Strategy::Pairs => None,
+            None if self.run.notices.contains(&Notice::Decided) => None,
             None if has_failed => Some("a step that cannot be computed"),
-            None if self.options.fails_fast && self.has(Verdict::Violated) => {
+            None if self.options.fails_fast && self.run.has(Verdict::Violated) => {
                 Some("the first violation")
             }
             None => Some("the depth limit"),
@@ -403,35 +362,39 @@ impl Display for Summary {
                 "not every state was covered: the {method} ended at {end}"
             )?;
         }
-        if let Some(sampled) = &self.sampled {
+        if let Some(sampled) = &self.run.sampled {
             write_wrapped(f, &format!("sampled: {sampled}"))?;
             if let Some(line) = sampled.restrictions_line() {
                 write_wrapped(f, &line)?;
             }
         }
-        write_notices(f, |notice| matches!(notice, Notice::Growth(_)))?;
-        let is_verified = self.assurance.as_ref().is_some_and(|it| it.proof.is_some());
-        for finding in &self.properties {
-            finding.write(f, is_verified)?;
+        if let Some(hint) = &self.run.hint {
+            writeln!(f, "hint: {hint}")?;
+        }
+        for (property, details) in self.run.properties.iter().zip(&self.details) {
+            details.write(f, property, &self.run)?;
         }
         if let Some(assumption) = self.assumption {
             writeln!(f, "liveness: {assumption}")?;
         }
-        let Some(assurance) = &self.assurance else {
+        let Some(assurance) = &self.run.assurance else {
             return self.write_caveats(f);
         };
         // A verdict with a path does not depend on how states were compared.
-        let has_proof = self.has(Verdict::Holds) || self.has(Verdict::Unreached);
+        let has_proof = self.run.has(Verdict::Holds) || self.run.has(Verdict::Unreached);
         if assurance.proof.is_none() && (has_proof || assurance.symmetry || self.options.is_exact) {
             writeln!(f, "{assurance}")?;
         }
-        if let Some(lines) = assurance.method_lines(f.alternate() || self.has(Verdict::Unknown)) {
+        let with_reason = f.alternate() || self.run.has(Verdict::Unknown);
+        if let Some(lines) = self.run.method_lines(with_reason) {
             writeln!(f, "{lines}")?;
         }
         if let Some(line) = assurance.restrictions_line().filter(|_| has_proof) {
             write_wrapped(f, &line)?;
         }
-        write_notices(f, |notice| matches!(notice, Notice::Audit(_)))?;
+        for audit in &self.run.audits {
+            writeln!(f, "{}", audit.text)?;
+        }
         self.write_caveats(f)
     }
 }
@@ -441,10 +404,16 @@ pub(crate) fn write_wrapped(f: &mut fmt::Formatter<'_>, line: &str) -> fmt::Resu
     writeln!(f, "{}", wrap_list(line, MAX_COLUMNS))
 }
 
-impl PropertyResult {
-    /// Writes the verdict and its path. `is_verified` means that a pair invariant has decided the check.
-    fn write(&self, f: &mut fmt::Formatter<'_>, is_verified: bool) -> fmt::Result {
-        let verdict = match self.verdict {
+impl Details {
+    /// Writes the verdict and its path.
+    fn write(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        property: &PropertyVerdict,
+        run: &Run,
+    ) -> fmt::Result {
+        let is_verified = run.assurance.as_ref().is_some_and(|it| it.proof.is_some());
+        let verdict = match property.verdict {
             Verdict::Holds if is_verified => "verified",
             Verdict::Holds => "holds",
             Verdict::Violated => "violated",
@@ -460,7 +429,11 @@ impl PropertyResult {
         } = self.doc;
         write!(f, "  {name}: {verdict}")?;
         let cause = self.path.as_ref().map_or("", |(_, it)| &it.cause);
-        if let Some(why) = self.why.as_ref().filter(|why| !cause.ends_with(*why)) {
+        let mut why = property.why.as_deref();
+        if run.strategy == Strategy::Simulation && property.checked_by.is_empty() {
+            why = why.or(Some("no walk checks it"));
+        }
+        if let Some(why) = why.filter(|why| !cause.ends_with(why)) {
             write!(f, ", since {why}")?;
         }
         writeln!(f)?;
@@ -474,7 +447,7 @@ impl PropertyResult {
             let id = id.map(|id| format!("{id}: ")).unwrap_or_default();
             writeln!(f, "    {id}{statement}")?;
         }
-        let violates = (self.verdict == Verdict::Violated).then_some(name);
+        let violates = (property.verdict == Verdict::Violated).then_some(name);
         for line in tell_path(found, Some(explanation), States::Changes, violates) {
             writeln!(f, "{line}")?;
         }

@@ -32,19 +32,15 @@ const NOTABLE: Duration = Duration::from_secs(2);
 const USE_ACTORS: &str =
     "`Check::actors(model)` usually searches an `ActorModel` faster than `Check::new(model)`";
 
-/// Adds the notices of a diagnosis to the findings, or replaces them after a failed audit, unless the observer takes that over.
+/// Adds the audits and the hint of a diagnosis to the findings, or replaces them after a failed audit, unless the caller
+/// defers that.
 pub(super) fn apply_diagnosis(
     mut diagnosis: Diagnosis,
     model: &Description<'_>,
     plan: &Plan<'_>,
     mut findings: Findings,
 ) -> Result<Findings, SearchError> {
-    let Search {
-        job,
-        limits,
-        observer,
-        ..
-    } = plan.search;
+    let Search { job, limits, .. } = plan.search;
     let Some(source) = &model.schema().diagnostics else {
         return Ok(findings);
     };
@@ -57,9 +53,11 @@ pub(super) fn apply_diagnosis(
             let _ = catch_mistake(|| source.trace(&replay));
         }
     }
-    let is_invalid = findings.error().is_some();
     diagnosis.timeout = limits.timeout;
-    let diagnosis = observer.defer(diagnosis).unwrap_or_default();
+    if plan.search.defers_audit {
+        findings.run.deferred = Some(diagnosis);
+        return Ok(findings);
+    }
     let mut audits = diagnosis.audit(limits);
     if plan.backend.any(audits.is_err())? && audits.is_ok() {
         let why = "no verdict: the audit has failed in another process";
@@ -67,12 +65,10 @@ pub(super) fn apply_diagnosis(
     }
     match audits {
         Err(error) => findings = Findings::invalid(model, job, &error),
-        Ok(_) if is_invalid => {}
-        Ok(mut notices) => {
-            notices.extend(diagnosis.growth());
-            notices.iter().for_each(|notice| observer.notice(notice));
-            // The last notice says why the search has ended.
-            findings.notices.splice(..0, notices);
+        Ok(_) if findings.error().is_some() => {}
+        Ok(audits) => {
+            findings.run.audits.extend(audits);
+            findings.run.hint = diagnosis.growth();
         }
     }
     Ok(findings)

@@ -1,34 +1,18 @@
-//! The per-property results of a search or a simulation, and their conversion into a report.
+//! The results of a run while its stages work on them, and their completion to a [`Run`].
 
-use std::collections::BTreeMap;
-
-use concord_search::assurance::Assurance;
 use concord_search::counterexample::discovery::Discovery;
-use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::format::{CORRECT, Counterexample, Origin};
 use concord_search::counterexample::path::Path;
 use concord_search::error::SearchError;
 use concord_search::invalid::is_endless;
-use concord_search::limits::{Notice, Observer, Stop};
+use concord_search::limits::Stop;
 use concord_search::model::{Bounds, COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
 use concord_search::proof::Proof;
-use concord_search::sampling::Sampling;
 use concord_search::simulator::Activity;
 
 use super::plan::Change;
 use super::report::{PropertyVerdict, Reference, Run, Strategy};
-use super::simulation::Coverage;
 use super::vacuity::{self, COMPARED};
-
-/// The result of a run: its report, its counterexamples, and the limit that ended it.
-#[derive(Clone, Debug)]
-pub struct Outcome {
-    pub run: Run,
-    /// A counterexample for each violated property.
-    pub counterexamples: Vec<Counterexample>,
-    /// The limit that ended the run, if one did.
-    pub stop: Option<Stop>,
-}
 
 /// The model and variant that a run checks.
 #[derive(Clone, Copy, Debug)]
@@ -58,28 +42,20 @@ impl<'a> Job<'a> {
     }
 }
 
-/// The results of a stage, or of a whole plan.
+/// A [`Run`] that further stages may change. Its paths hold the states and actions of the model, so it cannot leave its
+/// thread.
 pub(crate) struct Findings {
-    /// The run's report, with counts but without property verdicts yet.
+    /// The result so far. It gets its verdicts and counterexamples from [`Findings::finish`].
     pub(crate) run: Run,
     /// Whether the depth of `run` is that of the model. A large pass may not know it.
     pub(super) has_depth: bool,
     /// The bounds in which the model of the paths differs from the user's.
     pub(crate) changes: Vec<Change>,
-    pub(crate) stop: Option<Stop>,
     /// The limit that has ended a second search before its own maximum, and the bound of that search.
     pub(super) partial_search: Option<(Option<Stop>, Change)>,
-    pub(super) notices: Vec<Notice>,
-    /// The settings and caveats that qualify the verdicts. `None` for a simulation or an invalid model.
-    pub(crate) assurance: Option<Assurance>,
     pub(crate) properties: Vec<Finding>,
     /// The largest search that has finished without a violation.
     pub(crate) exhausted: Option<Extent>,
-    pub(super) coverage: Option<Coverage>,
-    /// The extent of a simulation of live replicas.
-    pub(crate) sampled: Option<Sampling>,
-    /// Its counterexamples, which are no paths of the model.
-    pub(crate) simulated: Vec<Saved>,
     /// The attempts and the successes of the walks and of the proof.
     pub(super) activity: Activity,
     /// The messages of the premises that the walks have met.
@@ -154,7 +130,7 @@ impl Finding {
     }
 
     /// Returns the property's path in the saved counterexample format, or `None` if it has no path.
-    pub(crate) fn record(&self, model: &Description<'_>, job: Job<'_>) -> Option<Counterexample> {
+    pub(super) fn record(&self, model: &Description<'_>, job: Job<'_>) -> Option<Counterexample> {
         let path = self.path.as_ref()?;
         let mut found = job
             .origin()
@@ -172,15 +148,9 @@ impl Findings {
             run,
             has_depth: true,
             changes: Vec::new(),
-            stop: None,
             partial_search: None,
-            notices: Vec::new(),
-            assurance: None,
             properties,
             exhausted: None,
-            coverage: None,
-            sampled: None,
-            simulated: Vec::new(),
             activity: Activity::default(),
             met: Vec::new(),
         }
@@ -198,34 +168,29 @@ impl Findings {
         Findings::new(run, properties.iter().map(unknown).collect())
     }
 
-    /// Returns the result for an invalid model: all verdicts are unknown, and `error` is a notice. For callers that
-    /// cannot return an error.
+    /// Returns the result for an invalid model: all verdicts are unknown. For callers that cannot return an error.
     ///
     /// An endless loop in the set-up is a bug of the checked code, so it is a violation, although it has no path.
     pub(super) fn invalid(model: &Description<'_>, job: Job<'_>, error: &SearchError) -> Self {
-        if is_endless(&error.to_string()) {
+        let mut findings = Findings::unknown(model, job, &model.schema().properties);
+        let why = error.to_string();
+        if is_endless(&why) {
             let property = PropertyInfo::new(COMPUTABLE, Kind::Always);
             let finding = Finding::new(property, Verdict::Violated).by(Strategy::Search);
-            let mut findings = Findings::unknown(model, job, &model.schema().properties);
-            findings.properties.push(finding.because(error.to_string()));
-            return findings;
+            findings.properties.push(finding.because(why));
+        } else {
+            findings.run.error = Some(why);
         }
-        Findings {
-            notices: vec![Notice::Invalid(error.to_string())],
-            ..Findings::unknown(model, job, &model.schema().properties)
-        }
+        findings
     }
 
     /// Returns why the model cannot be checked.
     pub(crate) fn error(&self) -> Option<&str> {
-        match self.notices.last()? {
-            Notice::Invalid(why) => Some(why),
-            _ => None,
-        }
+        self.run.error.as_deref()
     }
 
     pub(super) fn is_aborted(&self) -> bool {
-        self.error().is_some() || self.stop == Some(Stop::Interrupt)
+        self.error().is_some() || self.run.stop == Some(Stop::Interrupt)
     }
 
     pub(super) fn has_violation(&self) -> bool {
@@ -234,12 +199,12 @@ impl Findings {
     }
 
     pub(super) fn proof(&self) -> Option<&Proof> {
-        self.assurance.as_ref()?.proof.as_ref()
+        self.run.assurance.as_ref()?.proof.as_ref()
     }
 
     /// Returns the number of walks that have ended.
     pub(super) fn walks(&self) -> u64 {
-        self.coverage.map_or(0, |it| it.walks)
+        self.run.coverage.walks
     }
 
     /// Returns the number of states from which the growth of a check is estimated.
@@ -248,17 +213,9 @@ impl Findings {
             .map_or(self.run.states, |proof| proof.local_states)
     }
 
-    /// Returns the names of the methods that have checked each property.
-    pub(super) fn checked_by(&self) -> BTreeMap<String, Vec<&'static str>> {
-        let entry = |finding: &Finding| {
-            let names = finding.checked_by.iter().map(|strategy| strategy.name());
-            (finding.property.doc.name.to_owned(), names.collect())
-        };
-        self.properties.iter().map(entry).collect()
-    }
-
     /// Adds the findings of random walks, which can only violate or reach a property. The counts stay as they are.
-    pub(super) fn merge(&mut self, walked: Findings) {
+    pub(super) fn merge(&mut self, mut walked: Findings) {
+        self.take_audits(&mut walked);
         for mut new in walked.properties {
             let name = new.property.doc.name;
             let Some(known) = self
@@ -279,33 +236,35 @@ impl Findings {
             }
             known.checked_by = checked_by;
         }
-        self.stop = self
-            .stop
-            .filter(|_| walked.stop != Some(Stop::Interrupt))
-            .or(walked.stop);
+        if self.run.stop.is_none() || walked.run.stop == Some(Stop::Interrupt) {
+            self.run.stop = walked.run.stop;
+        }
         self.activity.merge(&walked.activity);
         self.met.extend(walked.met);
         self.run.omissions.extend(walked.run.omissions);
-        if walked.sampled.is_some() {
-            self.sampled = walked.sampled;
-            self.simulated = walked.simulated;
+        if walked.run.sampled.is_some() {
+            self.run.sampled = walked.run.sampled;
+            self.run.findings = walked.run.findings;
         }
     }
 
-    /// Records which methods have checked each property, in the parts that reports show.
-    pub(super) fn credit_methods(&mut self) {
-        if let Some(sampled) = self.sampled.as_mut().filter(|it| it.walks > 0) {
+    /// Takes over the passed and the deferred audits of earlier walks.
+    pub(super) fn take_audits(&mut self, earlier: &mut Findings) {
+        self.run.audits.splice(..0, earlier.run.audits.drain(..));
+        if self.run.deferred.is_none() {
+            self.run.deferred = earlier.run.deferred.take();
+        }
+    }
+
+    /// Records the properties that the walks have not checked.
+    pub(super) fn list_unchecked(&mut self) {
+        if let Some(sampled) = self.run.sampled.as_mut().filter(|it| it.walks > 0) {
             let names = self
                 .properties
                 .iter()
                 .filter(|it| !it.checked_by.contains(&Strategy::Simulation));
             let names = names.map(|it| it.property.doc.name);
             sampled.unchecked = names.map(str::to_owned).collect();
-        }
-        let checked_by = self.checked_by();
-        if let Some(assurance) = &mut self.assurance {
-            assurance.checked_by = checked_by;
-            assurance.sampled.clone_from(&self.sampled);
         }
     }
 
@@ -329,29 +288,23 @@ impl Findings {
         self.run.complete = false;
     }
 
-    /// Converts the results into a report. Explanations that the report has no field for go to the observer.
-    pub(crate) fn outcome(
-        mut self,
-        model: &Description<'_>,
-        job: Job<'_>,
-        observer: &dyn Observer,
-    ) -> Outcome {
-        let mut counterexamples = Vec::new();
+    /// Records the verdicts and the counterexamples, and returns the result.
+    pub(crate) fn finish(self, model: &Description<'_>, job: Job<'_>) -> Run {
+        let mut run = self.run;
         for finding in self.properties {
-            let (property, name) = (&finding.property, finding.property.doc.name);
-            let mut simulated = self.simulated.iter().map(|saved| &saved.counterexample);
-            let simulated = simulated.find(|found| found.property == name);
-            let mut found = finding.record(model, job).or(simulated.cloned());
-            found.take_if(|_| finding.verdict != Verdict::Violated);
-            match (found.as_mut().and_then(|f| f.steps.last_mut()), finding.why) {
-                (Some(last), Some(why)) => last.text = format!("{} ({why})", last.text),
-                (None, Some(why)) => observer.notice(&Notice::Reason {
-                    property: name.to_owned(),
-                    why,
-                }),
-                (_, None) => {}
+            let property = &finding.property;
+            let name = property.doc.name;
+            let mut found = None;
+            if finding.verdict == Verdict::Violated {
+                let mut walked = run.findings.iter().map(|saved| &saved.counterexample);
+                let walked = walked.find(|found| found.property == name);
+                found = finding.record(model, job).or_else(|| walked.cloned());
             }
-            self.run.properties.push(PropertyVerdict {
+            let last = found.as_mut().and_then(|found| found.steps.last_mut());
+            if let (Some(last), Some(why)) = (last, &finding.why) {
+                last.text = format!("{} ({why})", last.text);
+            }
+            run.properties.push(PropertyVerdict {
                 name: name.to_owned(),
                 kind: property.kind,
                 fairness: model.fair_kinds(property),
@@ -361,41 +314,28 @@ impl Findings {
                     length: found.steps.len(),
                     file: None,
                 }),
+                checked_by: finding.checked_by.into_iter().map(Into::into).collect(),
+                why: finding.why,
             });
-            counterexamples.extend(found);
+            run.counterexamples.extend(found);
         }
-        if let Some(notice @ Notice::Invalid(why)) = self.notices.last() {
-            observer.notice(notice);
-            // A caller without an observer must see the reason too.
-            self.run.properties.push(PropertyVerdict {
-                name: format!("validity ({why})"),
-                kind: Kind::Always,
-                fairness: None,
-                verdict: Verdict::Violated,
-                expected: Some(Verdict::Holds),
-                counterexample: None,
-            });
+        let checked_by = run.checked_by();
+        if let Some(assurance) = &mut run.assurance {
+            assurance.checked_by = checked_by;
+            assurance.sampled.clone_from(&run.sampled);
         }
-        if let Some(assurance) = &mut self.assurance {
-            assurance.is_strict = model.options.is_strict;
-            observer.finished(assurance);
-        }
+        run.is_strict = model.options.is_strict;
         // A kind with a count of zero fails the run, which is wanted only if the model declares its kinds.
-        self.run
-            .actions
+        run.actions
             .retain(|_, count| *count > 0 || model.schema().is_strict);
         // A data type that was never compared is not wrong, so it is inconclusive, as in `Convergence::run`.
         let uncompared = vacuity::unreached(COMPARED).name;
-        for omission in self.run.omissions.clone() {
+        for omission in run.omissions.clone() {
             if omission.is_allowed || omission.name == uncompared {
-                self.run.excuse(&omission);
+                run.excuse(&omission);
             }
         }
-        Outcome {
-            run: self.run,
-            counterexamples,
-            stop: self.stop,
-        }
+        run
     }
 }
 
@@ -410,23 +350,14 @@ impl Run {
         seconds: f64,
     ) -> Self {
         Run {
-            system: origin.system().to_owned(),
-            model: origin.model.to_owned(),
-            variant: origin.variant.to_owned(),
             bounds: model.schema().bounds.clone(),
-            strategy: Strategy::Search.name().to_owned(),
             threads,
             states,
             transitions: actions.iter().sum(),
-            depth: 0,
-            complete: false,
             seconds,
             states_per_second: (states as f64 / seconds.max(1e-6)) as u64,
-            peak_bytes: 0,
             actions: model.coverage(actions),
-            properties: Vec::new(),
-            omissions: Vec::new(),
-            cuts: Vec::new(),
+            ..Run::new(origin)
         }
     }
 }

@@ -10,6 +10,7 @@ mod comparison;
 mod diagnostics;
 mod early_end;
 mod exploration;
+pub(crate) mod extension;
 pub(crate) mod findings;
 pub(crate) mod plan;
 pub(crate) mod report;
@@ -30,27 +31,29 @@ use concord_search::limits::{Limits, Observer};
 use concord_search::model::Description;
 
 pub use backend::Backend;
-pub use findings::{Job, Outcome};
+pub use findings::Job;
 pub use plan::OpenCheck;
 pub use report::{Judgement, PropertyVerdict, Reference, Report, Run, Strategy};
 pub use shape::shape;
 pub use simulation::recheck::{Case, recheck};
-pub use simulation::{Coverage, Simulated, Walks};
+pub use simulation::{Coverage, Walks};
 
 /// Runs one search and nothing else, for the tests and benchmarks of the engine. Unlike [`Check`](crate::Check), it does
 /// not audit the determinism of a model from [`Description::of`], or turn its panics into counterexamples.
 ///
 /// # Errors
 ///
-/// As [`Check::run_on_disk`](crate::Check::run_on_disk). Errors of a search in memory are part of its outcome.
+/// As [`Check::run_on_disk`](crate::Check::run_on_disk). Errors of a search in memory are part of its result.
 pub fn search_unaudited(
     model: &Description<'_>,
     job: Job<'_>,
     limits: &Limits,
     backend: &Backend,
     observer: &dyn Observer,
-) -> Result<Outcome, SearchError> {
-    run::Search::new(job, limits, observer).outcome(model, backend)
+) -> Result<Run, SearchError> {
+    let mut findings = run::Search::new(job, limits, observer).run_on(model, backend)?;
+    findings.conclude_omissions(model);
+    Ok(findings.finish(model, job))
 }
 
 /// Replays a counterexample on a model. It may also be the prefix of a log that the model rejected.

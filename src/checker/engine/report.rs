@@ -1,13 +1,29 @@
-//! The report of a check, in the JSON format `concord.check/1`.
+//! The result of a run, and the report on several runs. Their JSON form is `concord.check/1`.
 
 use std::collections::BTreeMap;
 
-use concord_search::counterexample::format::{CORRECT, run_name};
+use concord_search::assurance::Assurance;
+use concord_search::counterexample::explanation::{Explanation, Saved};
+use concord_search::counterexample::format::{CORRECT, Counterexample, Origin, run_name};
+use concord_search::diagnostics::{AuditReport, Diagnosis};
+use concord_search::limits::{Notice, Stop};
 use concord_search::model::{Bounds, FairKinds, Kind, Verdict};
 use concord_search::omission::{self, Omission};
+use concord_search::readable;
+use concord_search::sampling::Sampling;
 use serde::{Deserialize, Serialize};
 
+use super::simulation::Coverage;
 use super::vacuity;
+
+/// The bounds on the faults of a cluster.
+const FAULTS: [&str; 5] = [
+    "crashes",
+    "data_losses",
+    "duplicates",
+    "losses",
+    "partitions",
+];
 
 /// The overall result of one run, or of all runs in a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,21 +38,21 @@ pub enum Judgement {
     Inconclusive,
 }
 
-/// A method that checks properties. [`Run::strategy`] holds its name.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// A method that checks properties.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(into = "&str")]
 pub enum Strategy {
+    #[default]
     Search,
     Pairs,
     Induction,
     Simulation,
 }
 
-impl Strategy {
-    /// Returns the name in reports.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
+/// Returns the name in reports.
+impl From<Strategy> for &str {
+    fn from(strategy: Strategy) -> Self {
+        match strategy {
             Strategy::Search => "bfs",
             Strategy::Pairs => "pairs",
             Strategy::Induction => "induction",
@@ -46,7 +62,7 @@ impl Strategy {
 }
 
 /// The length and location of a counterexample.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Reference {
     pub length: usize,
     /// The file that the counterexample was saved to, if any.
@@ -54,7 +70,7 @@ pub struct Reference {
 }
 
 /// The verdict on one property.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PropertyVerdict {
     /// The property's name.
     pub name: String,
@@ -67,10 +83,18 @@ pub struct PropertyVerdict {
     pub expected: Option<Verdict>,
     /// The counterexample, if the property is violated.
     pub counterexample: Option<Reference>,
+    /// The names of the [strategies](Strategy) that have checked the property. Without one, the verdict is unknown.
+    #[serde(skip)]
+    pub checked_by: Vec<&'static str>,
+    /// Why the property is undecided, or how the model's code failed.
+    #[serde(skip)]
+    pub why: Option<String>,
 }
 
-/// The report on one checked model.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+/// The whole result of a search, a check, a simulation or a proof of one model.
+///
+/// [`Checked`](crate::Checked), [`crdt::Report`](crate::crdt::Report) and the command's reports are views of it.
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct Run {
     /// The name of the system that the model belongs to.
     pub system: String,
@@ -80,8 +104,8 @@ pub struct Run {
     pub variant: String,
     /// The bounds of the model.
     pub bounds: Bounds,
-    /// The name of the strategy: `bfs`, `simulation`, `induction`, or `pairs` for the pair invariant of nodes.
-    pub strategy: String,
+    /// The method that the verdicts rest on.
+    pub strategy: Strategy,
     /// The number of threads used.
     pub threads: usize,
     /// The number of unique states that were visited.
@@ -105,14 +129,71 @@ pub struct Run {
     /// The verdict on each property, in the model's order.
     pub properties: Vec<PropertyVerdict>,
     /// The things that the run has not exercised.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub omissions: Vec<Omission>,
     /// The parts of the run that a limit has cut short, apart from its main search.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub cuts: Vec<String>,
+    /// The settings and restrictions that qualify the verdicts. A simulation and an invalid model have none.
+    #[serde(flatten)]
+    pub assurance: Option<Assurance>,
+    /// The part of a node's state that keeps the search from finishing, and the bound that would stop it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
+    /// The sentence that limits the meaning of every verdict on this model.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub caveat: Option<&'static str>,
+
+    /// Why the model cannot be checked. All verdicts are then unknown.
+    #[serde(skip)]
+    pub error: Option<String>,
+    /// The limit that ended the run, if one did.
+    #[serde(skip)]
+    pub stop: Option<Stop>,
+    /// The notices of the search that still matter once it has ended.
+    #[serde(skip)]
+    pub notices: Vec<Notice>,
+    /// The names of the omissions that the run would have had if its incomplete search had been complete.
+    #[serde(skip)]
+    pub pending: Vec<String>,
+    /// Whether no bound may waive an omission.
+    #[serde(skip)]
+    pub is_strict: bool,
+    /// The first counterexample to each violated property.
+    #[serde(skip)]
+    pub counterexamples: Vec<Counterexample>,
+    /// The explanations of those counterexamples, by property. They are costly, so a caller adds them to show them.
+    #[serde(skip)]
+    pub explanations: BTreeMap<String, Explanation>,
+    /// The coverage of a simulation.
+    #[serde(skip)]
+    pub coverage: Coverage,
+    /// The extent of the random walks, if they ran on live replicas, checked liveness or replaced the search.
+    #[serde(skip)]
+    pub sampled: Option<Sampling>,
+    /// The counterexample of each of [their findings](Sampling::findings).
+    #[serde(skip)]
+    pub findings: Vec<Saved>,
+    /// The audits that the run has passed.
+    #[serde(skip)]
+    pub audits: Vec<AuditReport>,
+    /// The audit that the caller has deferred. It must pass before any verdict is shown.
+    #[serde(skip)]
+    pub deferred: Option<Diagnosis>,
 }
 
 impl Run {
+    /// Creates the result of a run that has checked nothing yet.
+    #[must_use]
+    pub fn new(origin: &Origin<'_>) -> Self {
+        Run {
+            system: origin.system().to_owned(),
+            model: origin.model.to_owned(),
+            variant: origin.variant.to_owned(),
+            ..Run::default()
+        }
+    }
+
     /// Returns whether the run checked the correct model rather than a variant.
     pub fn is_correct(&self) -> bool {
         self.variant == CORRECT
@@ -123,11 +204,73 @@ impl Run {
         run_name(&self.model, &self.variant)
     }
 
-    /// Returns whether the run has this strategy.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_by(&self, strategy: Strategy) -> bool {
-        self.strategy == strategy.name()
+    /// Returns whether any property has this verdict.
+    pub fn has(&self, verdict: Verdict) -> bool {
+        self.properties.iter().any(|it| it.verdict == verdict)
+    }
+
+    /// Returns the methods that have checked each property.
+    pub fn checked_by(&self) -> BTreeMap<String, Vec<&'static str>> {
+        let entry = |it: &PropertyVerdict| (it.name.clone(), it.checked_by.clone());
+        self.properties.iter().map(entry).collect()
+    }
+
+    /// Returns a line for each reason of a verdict that no step of a counterexample states.
+    pub fn reasons(&self) -> impl Iterator<Item = String> {
+        self.properties.iter().filter_map(|property| {
+            let why = property.why.as_ref()?;
+            let steps = property.counterexample.as_ref().map_or(0, |it| it.length);
+            (steps == 0).then(|| format!("{}: {why}", property.name))
+        })
+    }
+
+    /// Returns the [`Assurance::proof_lines`] that belong beside the verdict. Why the pair invariant did not apply
+    /// matters only if nothing else has decided the check, or to a reader who asks for details.
+    pub fn method_lines(&self, with_reason: bool) -> Option<String> {
+        let assurance = self.assurance.as_ref()?;
+        let is_relevant = with_reason || assurance.proof.is_some() || assurance.induction.is_some();
+        // Walks exceed the bounds of a proof, so they can fail in spite of one.
+        let is_refuted = assurance.proof.is_some() && !self.findings.is_empty();
+        assurance
+            .proof_lines()
+            .filter(|_| is_relevant && !is_refuted)
+    }
+
+    /// Returns the bounds that limit the verdict, as `crashes=1 replicas=3`.
+    pub fn bounds_text(&self) -> String {
+        let assurance = match &self.assurance {
+            Some(assurance) => assurance,
+            // Walks on live replicas exceed the bounds, and report their own extent.
+            None if self.has_live_walks() => return String::new(),
+            None => return readable::bounds(&self.bounds),
+        };
+        let mut bounds = self.bounds.clone();
+        if let Some(proof) = &assurance.proof {
+            // A pair invariant also covers any number of messages of a timer.
+            bounds.retain(|name, _| {
+                !proof.unbounded.contains(&name.as_str()) && name != "timer_messages"
+            });
+        }
+        if assurance.induction.is_some() {
+            bounds.clear();
+        }
+        let mut text = readable::bounds(&bounds);
+        // The text omits zeros, from which a reader cannot tell that the model has these faults at all.
+        let is_zero = |name: &&str| bounds.get(*name).is_some_and(|count| *count == 0);
+        if FAULTS.iter().all(is_zero) {
+            text += "; no crashes, losses, duplicates or partitions";
+        }
+        text
+    }
+
+    /// Returns the [states of an unfinished search under a larger bound](Assurance::partial_states).
+    pub fn partial_states(&self) -> Option<usize> {
+        self.assurance.as_ref()?.partial_states
+    }
+
+    /// Returns whether the run has taken walks on the live replicas of a CRDT or of nodes.
+    pub fn has_live_walks(&self) -> bool {
+        self.sampled.as_ref().is_some_and(|it| it.max_nodes > 0)
     }
 
     pub(super) fn has_taken(&self, kind: &str) -> bool {
@@ -152,11 +295,18 @@ impl Run {
 
     /// Returns the lines about the cuts and the omissions. A violation makes them irrelevant.
     pub fn caveats(&self) -> Vec<String> {
-        let mut verdicts = self.properties.iter().map(|property| property.verdict);
-        if verdicts.any(|verdict| verdict == Verdict::Violated) {
-            return Vec::new();
+        let mut lines = Vec::new();
+        if self.has(Verdict::Violated) {
+            return lines;
         }
-        caveats(&self.cuts, &self.omissions)
+        if !self.cuts.is_empty() {
+            lines.push(format!("cut short: {}", self.cuts.join("; ")));
+            lines.push("  Raise or remove the limit, or set a smaller workload.".to_owned());
+        }
+        for omission in &self.omissions {
+            lines.extend(omission.to_string().lines().map(str::to_owned));
+        }
+        lines
     }
 
     /// Returns the run's overall result. A variant with a seeded bug passes if it violates the expected properties.
@@ -175,7 +325,7 @@ impl Run {
 
     /// Returns the reasons why the run fails, one line each, or an empty list if it does not fail.
     pub fn failures(&self) -> Vec<String> {
-        let mut failures = Vec::new();
+        let mut failures = Vec::from_iter(self.error.clone());
         if !self.is_correct() && self.properties.iter().all(|p| p.expected.is_none()) {
             failures.push("the variant is expected to violate nothing".to_owned());
         }
@@ -202,21 +352,8 @@ impl Run {
     }
 }
 
-/// Returns the lines that say what a check has left out, and how to get it.
-pub(crate) fn caveats(cuts: &[String], omissions: &[Omission]) -> Vec<String> {
-    let mut lines = Vec::new();
-    if !cuts.is_empty() {
-        lines.push(format!("cut short: {}", cuts.join("; ")));
-        lines.push("  Raise or remove the limit, or set a smaller workload.".to_owned());
-    }
-    for omission in omissions {
-        lines.extend(omission.to_string().lines().map(str::to_owned));
-    }
-    lines
-}
-
 /// The report on all runs of one invocation.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize)]
 pub struct Report {
     /// The format identifier, `concord.check/1`.
     pub schema: String,

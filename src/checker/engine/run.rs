@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use concord_search::assurance::{Assurance, Comparison};
+use concord_search::assurance::Comparison;
 use concord_search::bfs::{Explored, SearchContext};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::path::Path;
@@ -26,7 +26,7 @@ use super::backend::Backend;
 use super::diagnostics::LongSearchWatch;
 use super::early_end::{EarlyEnd, only_seeks_examples};
 use super::exploration::explore;
-use super::findings::{Finding, Findings, Job, Outcome};
+use super::findings::{Finding, Findings, Job};
 use super::plan::pacing::{Paced, Pacer};
 use super::report::{Run, Strategy};
 use super::{comparison, symmetry, vacuity};
@@ -58,6 +58,8 @@ pub(crate) struct Search<'a> {
     pub(super) needs_all_counts: bool,
     /// Whether a search that has no limit and takes long says so on standard error.
     pub(super) prints_hint: bool,
+    /// Whether the audit is left to the caller, in [`Run::deferred`].
+    pub(crate) defers_audit: bool,
     /// The end of the stage that the search belongs to.
     pub(super) deadline: Option<Deadline<'a>>,
     /// The proof attempt that shares the search's time.
@@ -76,19 +78,10 @@ impl<'a> Search<'a> {
             wants_examples: false,
             needs_all_counts: true,
             prints_hint: false,
+            defers_audit: false,
             deadline: None,
             pacer: None,
         }
-    }
-
-    pub(crate) fn outcome(
-        &self,
-        model: &Description<'_>,
-        backend: &Backend,
-    ) -> Result<Outcome, SearchError> {
-        let mut findings = self.run_on(model, backend)?;
-        findings.conclude_omissions(model);
-        Ok(findings.outcome(model, self.job, self.observer))
     }
 
     /// Runs the search. In memory, an invalid model is reported in the findings instead of as an error.
@@ -134,7 +127,7 @@ impl<'a> Search<'a> {
             backend,
         };
         let mut findings = phases.run(model)?;
-        findings.notices.splice(..0, observer.given_hint());
+        findings.run.notices.splice(..0, observer.given_hint());
         // A property that the search could not see is unknown, so that the check does not pass without it.
         let omitted = model.schema().omitted.iter();
         for property in omitted.filter(|_| !model.options.safety_only) {
@@ -145,7 +138,7 @@ impl<'a> Search<'a> {
         if let Some(states) = model.states.collision() {
             let notice = Notice::Collision(states.to_owned());
             self.observer.notice(&notice);
-            findings.notices.insert(0, notice);
+            findings.run.notices.insert(0, notice);
         }
         Ok(findings)
     }
@@ -279,8 +272,8 @@ impl Phases<'_> {
             self.restart("to check liveness at the boundary");
             let model = model.with(|options| options.beyond = beyond);
             let (wider, _) = self.search(&model, &self.backend.below(name))?;
-            findings.stop = findings.stop.or(wider.stop);
-            findings.run.complete &= wider.stop.is_none();
+            findings.run.stop = findings.run.stop.or(wider.run.stop);
+            findings.run.complete &= wider.run.stop.is_none();
             let pairs = findings.properties.iter_mut().zip(wider.properties);
             for (finding, wider) in pairs.filter(|(finding, _)| is_in_doubt(finding)) {
                 // If the wider search passes, the verdict stays: a pass is confirmed, and a withdrawn violation remains
@@ -354,7 +347,7 @@ impl Phases<'_> {
             peak_bytes: self.clock.memory().peak_bytes,
             ..Run::counted(model, &origin, threads, states, &explored.actions, seconds)
         };
-        let mut assurance = Assurance::new(model.options.hashing, comparison);
+        let mut assurance = model.options.hashing.assurance(comparison);
         assurance.symmetry = has_symmetry;
         assurance.cut_transitions = explored.complete.then_some(explored.cut);
         let omissions = vacuity::of_search(model, &explored, &run);
@@ -385,12 +378,10 @@ impl Phases<'_> {
             self.restart("breadth first, because a path did not replay");
             return self.search(model, backend);
         }
-        let mut findings = Findings {
-            stop,
-            notices: explored.notices,
-            assurance: Some(assurance),
-            ..Findings::new(run, properties)
-        };
+        run.stop = stop;
+        run.notices = explored.notices;
+        run.assurance = Some(assurance);
+        let mut findings = Findings::new(run, properties);
         findings.omit(omissions, has_all_states);
         // Whether the graph was in fact discarded depends on the threads, and the result must not.
         if explored.ahead.is_used

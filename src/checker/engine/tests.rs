@@ -94,7 +94,7 @@ impl Ran {
     }
 
     fn walks(&self) -> u64 {
-        self.findings.sampled.as_ref().map_or(0, |it| it.walks)
+        self.findings.run.sampled.as_ref().map_or(0, |it| it.walks)
     }
 }
 
@@ -194,9 +194,10 @@ fn timeout_cuts_a_check_only_before_its_default_extent() {
     assert!(long.cuts().is_empty(), "{:?}", long.cuts());
     assert!(long.operations() > default.operations() && long.walks() > default.walks());
     let searched =
-        concord_search::restriction::join(&long.findings.assurance.unwrap().restrictions);
+        concord_search::restriction::join(&long.findings.run.assurance.unwrap().restrictions);
     assert!(searched.contains("not enough time to search"), "{searched}");
-    let walked = concord_search::restriction::join(&long.findings.sampled.unwrap().restrictions);
+    let walked =
+        concord_search::restriction::join(&long.findings.run.sampled.unwrap().restrictions);
     assert!(walked.contains("not enough time for all"), "{walked}");
 }
 

@@ -133,9 +133,9 @@ impl Findings {
     pub(super) fn omit(&mut self, omissions: Vec<Omission>, is_complete: bool) {
         if is_complete {
             self.run.omissions.extend(omissions);
-        } else if let Some(assurance) = &mut self.assurance {
+        } else {
             let names = omissions.into_iter().map(|omission| omission.name);
-            assurance.pending.extend(names);
+            self.run.pending.extend(names);
         }
     }
 
@@ -162,7 +162,7 @@ impl Findings {
         if let Some(simulator) = &schema.simulator {
             let methods = Methods {
                 is_exhaustive: self.run.complete,
-                has_walks: self.sampled.as_ref().is_some_and(|it| it.walks > 0),
+                has_walks: self.run.sampled.as_ref().is_some_and(|it| it.walks > 0),
             };
             let omissions = simulator.omissions(&self.activity, methods);
             self.omit(omissions, methods.is_exhaustive || methods.has_walks);

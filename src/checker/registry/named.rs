@@ -22,7 +22,7 @@ use crate::engine::check::Check;
 use crate::engine::plan::{Plan, stages};
 use crate::engine::run::Search;
 use crate::engine::simulation::sample;
-use crate::engine::{Backend, Job, OpenCheck, Outcome, Simulated, Walks, recheck};
+use crate::engine::{Backend, Job, OpenCheck, Run, Walks, recheck};
 
 /// The factor by which the full budget multiplies the walks of a sampled model.
 const FULL_SAMPLE_FACTOR: u64 = 20;
@@ -47,6 +47,7 @@ pub struct Named {
     may_stop: bool,
     safety_only: bool,
     open: Option<OpenCheck>,
+    defers_audits: bool,
     /// The walks that replace the search, if the model is sampled.
     pub(super) sample: Option<Walks>,
 }
@@ -87,6 +88,7 @@ impl Named {
             may_stop: false,
             safety_only: false,
             open: None,
+            defers_audits: false,
             sample: None,
         }
     }
@@ -185,8 +187,9 @@ impl Named {
         budget: Budget,
         limits: &Limits,
         observer: &dyn Observer,
-    ) -> Outcome {
-        <dyn Subject>::check(self, variant, budget, limits, observer)
+    ) -> Run {
+        let run = self.search(variant, budget, limits, &Backend::Memory, observer);
+        run.expect("errors of a search in memory are part of its result")
     }
 
     /// Returns the correct model or a variant. A variant ignores the settings that it does not support.
@@ -242,6 +245,18 @@ impl Named {
         let mut settings = self.settings.clone();
         (settings.bounds).extend(bounds.iter().map(|(name, to)| ((*name).to_owned(), *to)));
         self.description(self.source(variant, budget).configured(&settings))
+    }
+
+    /// Adds the model's caveat to its run.
+    fn qualified(&self, mut run: Run) -> Run {
+        run.caveat = self.caveat();
+        run
+    }
+
+    /// Returns the models that can take the steps of a counterexample. Only a guarded one has the step that fails.
+    fn replaying(&self, found: &Counterexample) -> impl Iterator<Item = Description<'static>> {
+        let models = self.candidates(found).unwrap_or_default().into_iter();
+        models.map(|it| if found.is_failure() { it.guarded() } else { it })
     }
 
     /// Returns the names of the bounds that the command line has set.
@@ -319,8 +334,9 @@ impl Subject for Named {
         limits: &Limits,
         backend: &Backend,
         observer: &dyn Observer,
-    ) -> Result<Outcome, SearchError> {
+    ) -> Result<Run, SearchError> {
         let mut search = Search::new(self.job(variant), limits, observer);
+        search.defers_audit = self.defers_audits;
         if let Some(mut walks) = self.sample {
             walks.seed = walks
                 .seed
@@ -328,10 +344,9 @@ impl Subject for Named {
             if budget == Budget::Full {
                 walks.count = walks.count.saturating_mul(FULL_SAMPLE_FACTOR);
             }
-            return Ok(sample::check(
-                self.simulation(search, walks),
-                &self.describe(variant, budget),
-            ));
+            let plan = self.simulation(search, walks);
+            let run = sample::check(plan, &self.describe(variant, budget));
+            return Ok(self.qualified(run));
         }
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
         let is_in_memory = matches!(backend, Backend::Memory);
@@ -348,7 +363,7 @@ impl Subject for Named {
         let open = self.open.filter(|_| self.settings.bounds.is_empty());
         let describe = &mut |bounds: &[_]| self.describe_with(variant, budget, bounds);
         let (model, findings) = plan.check(describe, open)?;
-        Ok(findings.outcome(&model, self.job(variant), observer))
+        Ok(self.qualified(findings.finish(&model, self.job(variant))))
     }
 
     fn simulate(
@@ -358,7 +373,7 @@ impl Subject for Named {
         walks: Walks,
         limits: &Limits,
         observer: &dyn Observer,
-    ) -> Option<Simulated> {
+    ) -> Option<Run> {
         let mut model = self.describe(variant, budget);
         if stages::needs_state_walks(&model) {
             // A walk costs no more under the larger bounds.
@@ -375,7 +390,8 @@ impl Subject for Named {
             None => (walks, model.guarded()),
         };
         let search = Search::new(self.job(variant), limits, observer);
-        Some(Simulated::run(&self.simulation(search, walks), &model))
+        let findings = self.simulation(search, walks).simulate(&model);
+        Some(self.qualified(findings.finish(&model, self.job(variant))))
     }
 
     fn rerun(&self, files: &[&Saved], limits: Option<&Limits>) -> Result<Vec<Rerun>, SearchError> {
@@ -388,12 +404,8 @@ impl Subject for Named {
     }
 
     fn explain(&self, found: &Counterexample) -> Option<Explanation> {
-        self.candidates(found).ok()?.iter().find_map(|model| {
-            let mut explanation = if found.is_failure() {
-                explain_found(&model.guarded(), found)?
-            } else {
-                explain_found(model, found)?
-            };
+        self.replaying(found).find_map(|model| {
+            let mut explanation = explain_found(&model, found)?;
             let docs = model.schema().documented.iter().chain(&self.properties);
             let docs = docs.filter(|doc| doc.name == found.property);
             if let Some(doc) = docs.min_by_key(|doc| doc.statement.is_empty()) {
@@ -405,21 +417,14 @@ impl Subject for Named {
     }
 
     fn doubt(&self, found: &Counterexample) -> Option<String> {
-        let models = self.candidates(found).ok()?.into_iter();
-        let mut models = models.map(|it| if found.is_failure() { it.guarded() } else { it });
+        let mut models = self.replaying(found);
         let model = models.find(|model| explain_found(model, found).is_some())?;
         doubt(&model, found)
     }
 
     fn itf(&self, found: &Counterexample) -> Option<String> {
-        let models = self.candidates(found).ok()?;
-        let states = models.iter().find_map(|model| {
-            if found.is_failure() {
-                state_values(&model.guarded(), found, logged_state)
-            } else {
-                state_values(model, found, logged_state)
-            }
-        })?;
+        let mut models = self.replaying(found);
+        let states = models.find_map(|model| state_values(&model, found, logged_state))?;
         Some(found.itf_of(states))
     }
 
@@ -466,6 +471,10 @@ impl Subject for Named {
 
     fn open(&mut self, open: OpenCheck) {
         self.open = Some(open);
+    }
+
+    fn defer_audits(&mut self) {
+        self.defers_audits = true;
     }
 }
 

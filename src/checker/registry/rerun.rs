@@ -114,15 +114,15 @@ impl Named {
             ..rechecker.required()
         };
         let search = Search::new(self.job(None), &limits, &());
-        let outcome = sample::check(self.simulation(search, walks), model);
+        let run = sample::check(self.simulation(search, walks), model);
         let has_passed = if first.bounds.contains_key(NO_COMPARISONS) {
             // As in its check, a changed protocol need not reach every witness.
-            outcome.run.complete && outcome.counterexamples.is_empty()
+            run.complete && run.counterexamples.is_empty()
         } else {
-            outcome.run.judgement() == Judgement::Pass
+            run.judgement() == Judgement::Pass
         };
         for case in cases {
-            let mut found = outcome.counterexamples.iter();
+            let mut found = run.counterexamples.iter();
             if found.any(|it| it.property == case.recorded.property) {
                 case.violated();
             } else if !has_passed {

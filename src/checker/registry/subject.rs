@@ -9,7 +9,7 @@ use concord_search::limits::{Limits, Observer};
 use concord_search::model::{Bounds, Description, Property};
 
 use super::{Budget, CheckOptions, Claimed, Reduction, Variant};
-use crate::engine::{Backend, OpenCheck, Outcome, Simulated, Walks};
+use crate::engine::{Backend, OpenCheck, Run, Walks};
 
 /// The error of a subject that supports no [`Reduction`] or [`CheckOptions`].
 const FIXED: &str = "this flag is unsupported here; configure the `Check` instead";
@@ -57,7 +57,7 @@ pub trait Subject: Send + Sync {
     ///
     /// # Errors
     ///
-    /// If the backend fails, or is not supported. Errors of a search in memory are part of its outcome.
+    /// If the backend fails, or is not supported. Errors of a search in memory are in [`Run::error`].
     fn search(
         &self,
         variant: Option<&str>,
@@ -65,9 +65,12 @@ pub trait Subject: Send + Sync {
         limits: &Limits,
         backend: &Backend,
         observer: &dyn Observer,
-    ) -> Result<Outcome, SearchError>;
+    ) -> Result<Run, SearchError>;
 
-    /// Runs random walks.
+    /// Runs random walks. The run is never complete.
+    ///
+    /// Counterexamples are shrunk until no single step can be removed, unless a limit is reached or they have dozens of
+    /// firings of timers.
     fn simulate(
         &self,
         _variant: Option<&str>,
@@ -75,7 +78,7 @@ pub trait Subject: Send + Sync {
         _walks: Walks,
         _limits: &Limits,
         _observer: &dyn Observer,
-    ) -> Option<Simulated> {
+    ) -> Option<Run> {
         None
     }
 
@@ -122,18 +125,8 @@ pub trait Subject: Send + Sync {
 
     /// Lets later checks of a CRDT or of nodes exceed a default bound, and simulate.
     fn open(&mut self, _open: OpenCheck) {}
-}
 
-impl dyn Subject + '_ {
-    /// Runs [`Subject::search`] in memory, where it cannot fail.
-    pub fn check(
-        &self,
-        variant: Option<&str>,
-        budget: Budget,
-        limits: &Limits,
-        observer: &dyn Observer,
-    ) -> Outcome {
-        let outcome = self.search(variant, budget, limits, &Backend::Memory, observer);
-        outcome.expect("errors of a search in memory are part of its outcome")
-    }
+    /// Makes later checks leave their audit to the caller, in [`Run::deferred`]. The processes of a distributed search
+    /// must agree on its result, so they must not defer it.
+    fn defer_audits(&mut self) {}
 }

@@ -187,7 +187,7 @@ impl Lamp {
     }
 }
 
-fn check(variant: Option<&str>) -> crate::engine::Outcome {
+fn check(variant: Option<&str>) -> crate::engine::Run {
     lamp(None).check(variant, Budget::Quick, &Limits::default(), &())
 }
 
@@ -198,12 +198,12 @@ fn replay(model: &Named, found: &Counterexample) -> RerunVerdict {
 #[test]
 fn correct_model_passes_and_variants_are_caught() {
     for variant in [None, Some("unfair"), Some("burning")] {
-        let run = check(variant).run;
+        let run = check(variant);
         assert_eq!(run.judgement(), Judgement::Pass, "{run:?}");
         assert_eq!(run.variant, variant.unwrap_or("correct"));
         assert_eq!((&*run.system, &*run.model), ("lamp", "lamp/switched"));
     }
-    assert_eq!(check(Some("burning")).run.name(), "lamp/switched@burning");
+    assert_eq!(check(Some("burning")).name(), "lamp/switched@burning");
 }
 
 #[test]
@@ -241,9 +241,9 @@ fn panic_is_a_counterexample_and_does_not_abort_other_runs() {
     let expected = [(2, "the switch sticks"), (1, "the light blinds")];
     for (model, (steps, message)) in panicking.into_iter().zip(expected) {
         let outcome = model.check(None, Budget::Quick, &Limits::default(), &());
-        assert_eq!(outcome.run.judgement(), Judgement::Fail, "{outcome:?}");
-        assert_eq!(outcome.run.properties[0].name, "lit_in_the_end");
-        assert_eq!(outcome.run.properties[0].verdict, Verdict::Unknown);
+        assert_eq!(outcome.judgement(), Judgement::Fail, "{outcome:?}");
+        assert_eq!(outcome.properties[0].name, "lit_in_the_end");
+        assert_eq!(outcome.properties[0].verdict, Verdict::Unknown);
         let [found] = &outcome.counterexamples[..] else {
             panic!("{outcome:?}")
         };
@@ -257,9 +257,7 @@ fn panic_is_a_counterexample_and_does_not_abort_other_runs() {
 fn stateright_baseline_finds_the_same_states() {
     let model = lamp(None).state_space(None, Budget::Full).unwrap();
     let peer = baseline(model, Traversal::BreadthFirst { threads: 1 });
-    let run = lamp(None)
-        .check(None, Budget::Full, &Limits::default(), &())
-        .run;
+    let run = lamp(None).check(None, Budget::Full, &Limits::default(), &());
     assert_eq!(peer.states, run.states);
     assert_eq!(peer.verdicts["off"], Verdict::Reached);
 }

@@ -1,7 +1,7 @@
 //! Selects the search backend: in memory, on disk, or distributed.
 
 use anyhow::Result;
-use concord_checker::engine::{self, Outcome};
+use concord_checker::engine::{self, Run};
 use concord_checker::registry::{Budget, Subject};
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
@@ -36,7 +36,7 @@ impl Backend {
         budget: Budget,
         limits: &Limits,
         observer: &dyn Observer,
-    ) -> Result<Outcome, SearchError> {
+    ) -> Result<Run, SearchError> {
         let search = |limits: &Limits, backend, observer: &dyn Observer| {
             subject.search(variant, budget, limits, &backend, observer)
         };

@@ -8,7 +8,7 @@ use concord_search::model::Verdict;
 use concord_search::readable::{MAX_COLUMNS, wrap_list};
 use concord_search::restriction::{self, Restriction};
 
-use super::{Check, Finished, Verbosity, restrictions};
+use super::{Check, Verbosity, restrictions};
 use crate::text::{self, DIM, MAX_NAMES, counted};
 
 /// The maximum number of runs of built-in models whose claims are printed without `--verbose`.
@@ -34,11 +34,10 @@ struct Claim<'a> {
 
 impl<'a> Claim<'a> {
     /// Returns the claim of a run, if it has one. `is_detailed` includes the inductions of variants.
-    fn of(done: &'a Finished, is_verbose: bool, is_detailed: bool) -> Option<Self> {
-        let run = &done.outcome.run;
-        let assurance = done.assurance.as_ref()?;
+    fn of(run: &'a Run, is_verbose: bool, is_detailed: bool) -> Option<Self> {
+        let assurance = run.assurance.as_ref()?;
         let is_open = run.judgement() == Judgement::Inconclusive;
-        let mut method = assurance.method_lines(is_verbose || is_open);
+        let mut method = run.method_lines(is_verbose || is_open);
         // An inconclusive induction is explained with the failures.
         if assurance.induction.is_some() && (is_open || !run.is_correct() && !is_detailed) {
             method = None;
@@ -60,7 +59,7 @@ impl<'a> Claim<'a> {
     fn is_search(&self) -> bool {
         self.assurance.proof.is_none()
             && self.assurance.induction.is_none()
-            && !self.run.is_by(Strategy::Simulation)
+            && self.run.strategy != Strategy::Simulation
     }
 
     fn restrictions(&self) -> &[Restriction] {
@@ -73,7 +72,7 @@ impl<'a> Claim<'a> {
 
     /// Returns the run's name and bounds, followed by indented lines.
     fn lines(&self) -> Vec<String> {
-        let bounds = self.assurance.bounds_text(&self.run.bounds);
+        let bounds = self.run.bounds_text();
         let heading = format!("{}: {bounds}", self.run.name());
         let mut lines = vec![heading.trim_end().to_owned()];
         let states = counted(self.run.states, "state");
@@ -108,7 +107,7 @@ impl<'a> Claim<'a> {
 pub(super) fn text(
     check: &Check,
     verbosity: Verbosity,
-    done: &[Finished],
+    done: &[Run],
     terminal: Option<usize>,
 ) -> String {
     let is_verbose = verbosity == Verbosity::All;
@@ -134,7 +133,7 @@ pub(super) fn text(
 }
 
 /// Renders the meaning and the remedy of the restrictions that the claims list.
-pub(super) fn explanations(done: &[Finished], terminal: Option<usize>) -> String {
+pub(super) fn explanations(done: &[Run], terminal: Option<usize>) -> String {
     let claims = Vec::from_iter(done.iter().filter_map(|it| Claim::of(it, true, true)));
     let searched = claims.iter().flat_map(Claim::restrictions);
     let samples = claims.iter().filter_map(|it| it.assurance.sampled.as_ref());
@@ -149,7 +148,7 @@ fn render(lines: &[String], terminal: Option<usize>) -> String {
 }
 
 /// Returns the lines that say what the runs have covered.
-pub(super) fn scope(check: &Check, done: &[Finished]) -> Vec<String> {
+pub(super) fn scope(check: &Check, done: &[Run]) -> Vec<String> {
     let claims = done.iter().filter_map(|it| Claim::of(it, false, false));
     let lines = abridged(check, &Vec::from_iter(claims));
     lines.iter().map(|line| line.trim().to_owned()).collect()
@@ -191,7 +190,7 @@ fn abridged(check: &Check, claims: &[Claim<'_>]) -> Vec<String> {
 }
 
 /// Names the properties that remain if the command line has left some out.
-fn narrowing(check: &Check, done: &[Finished]) -> Option<String> {
+fn narrowing(check: &Check, done: &[Run]) -> Option<String> {
     let flag = if check.safety_only {
         "--safety-only skips liveness, such as eventual convergence"
     } else if !check.property.is_empty() {
@@ -199,7 +198,7 @@ fn narrowing(check: &Check, done: &[Finished]) -> Option<String> {
     } else {
         return None;
     };
-    let properties = done.iter().flat_map(|it| &it.outcome.run.properties);
+    let properties = done.iter().flat_map(|it| &it.properties);
     let held = properties.filter(|it| it.verdict == Verdict::Holds);
     let names: BTreeSet<_> = held.map(|it| it.name.as_str()).collect();
     (!names.is_empty()).then(|| format!("{flag}; checked: {}", text::some(names, MAX_NAMES)))
@@ -225,14 +224,13 @@ fn comparison(claims: &[Claim<'_>], is_wanted: bool) -> Option<String> {
 }
 
 /// Describes the expected number of fingerprint collisions: about n²/2ᵇ⁺¹ for each run with n states and b bits.
-fn collision_odds(done: &[Finished]) -> String {
+fn collision_odds(done: &[Run]) -> String {
     let mut odds = 0.0;
-    for done in done {
-        if let Some(assurance) = &done.assurance
-            && assurance.comparison != Comparison::Exact
+    for run in done {
+        if let Some(assurance) = &run.assurance
+            && assurance.comparison == Comparison::Sampled
         {
-            odds += (done.outcome.run.states as f64).powi(2)
-                / f64::from(assurance.fingerprint_bits + 1).exp2();
+            odds += (run.states as f64).powi(2) / f64::from(assurance.fingerprint_bits + 1).exp2();
         }
     }
     let odds = if odds > 0.0 {
@@ -244,13 +242,14 @@ fn collision_odds(done: &[Finished]) -> String {
 }
 
 /// Returns a line for each audit. If several runs have one, each line names its run.
-fn audits(done: &[Finished]) -> impl Iterator<Item = String> {
-    let audited = done.iter().filter(|done| done.audits().next().is_some());
+fn audits(done: &[Run]) -> impl Iterator<Item = String> {
+    let audited = done.iter().filter(|run| !run.audits.is_empty());
     let has_names = audited.count() > 1;
-    done.iter().flat_map(move |done| {
-        let name = has_names.then(|| format!("{}: ", done.outcome.run.name()));
+    done.iter().flat_map(move |run| {
+        let name = has_names.then(|| format!("{}: ", run.name()));
         let name = name.unwrap_or_default();
-        done.audits()
+        run.audits
+            .iter()
             .map(move |report| format!("{name}{}", report.text))
     })
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
-use concord_checker::engine::Outcome;
+use concord_checker::engine::Run;
 use concord_distributed::Process;
 use concord_logs::conformance::records::read_text_document;
 use concord_search::error::SearchError;
@@ -48,8 +48,8 @@ pub(super) fn run(
     processes: &[Process],
     limits: &Limits,
     observer: &dyn Observer,
-    search: &(impl Fn(&Limits, &Process, &dyn Observer) -> Result<Outcome, SearchError> + Sync),
-) -> Result<Outcome, SearchError> {
+    search: &(impl Fn(&Limits, &Process, &dyn Observer) -> Result<Run, SearchError> + Sync),
+) -> Result<Run, SearchError> {
     let limits = &Limits {
         threads: (limits.threads / processes.len()).max(1),
         ..limits.clone()

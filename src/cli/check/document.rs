@@ -1,19 +1,13 @@
-//! The JSON document `concord.check/1`: a [`Report`], plus fields that cannot be added to its exhaustive public types.
+//! The JSON document `concord.check/1`: a [`Report`], and the fields that concern no single run.
 
-use concord_checker::engine::{Judgement, Report, Run};
-use concord_search::assurance::Assurance;
+use concord_checker::engine::Report;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::Finished;
-
 #[derive(Serialize)]
 pub(super) struct Document<'a> {
-    schema: &'a str,
-    verdict: Judgement,
-    seconds: f64,
-    runs: Vec<AssuredRun<'a>>,
-    /// The warnings that concern no single run.
+    #[serde(flatten)]
+    report: &'a Report,
     warnings: Vec<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     audit: Option<Value>,
@@ -22,36 +16,14 @@ pub(super) struct Document<'a> {
     skipped_comparisons: Option<&'a [String]>,
 }
 
-#[derive(Serialize)]
-struct AssuredRun<'a> {
-    #[serde(flatten)]
-    run: &'a Run,
-    #[serde(flatten)]
-    assurance: &'a Option<Assurance>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    hint: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    caveat: Option<&'a str>,
-}
-
 pub(super) fn of<'a>(
     report: &'a Report,
-    done: &'a [Finished],
     warning: Option<&'a str>,
     skipped_comparisons: Option<&'a [String]>,
 ) -> Document<'a> {
-    let runs = done.iter().map(|done| AssuredRun {
-        run: &done.outcome.run,
-        assurance: &done.assurance,
-        hint: done.hint(),
-        caveat: done.caveat,
-    });
-    let audits = done.iter().flat_map(Finished::audits);
+    let audits = report.runs.iter().flat_map(|run| &run.audits);
     Document {
-        schema: &report.schema,
-        verdict: report.verdict,
-        seconds: report.seconds,
-        runs: runs.collect(),
+        report,
         warnings: Vec::from_iter(warning),
         audit: audits.map(|audit| audit.json.clone()).reduce(total),
         skipped_comparisons,

@@ -3,14 +3,14 @@
 use std::fmt::{self, Write as _};
 use std::path::PathBuf;
 
-use concord_checker::engine::{Judgement, Outcome, PropertyVerdict, Run, Strategy};
+use concord_checker::engine::{Judgement, PropertyVerdict, Run, Strategy};
 use concord_search::counterexample::explanation::Explanation;
 use concord_search::counterexample::format::Counterexample;
 use concord_search::limits::Stop;
 use concord_search::model::{COMPARISON_HINT, Verdict, is_comparison};
 
 use super::table::verdict;
-use super::{Check, Finished, Verbosity};
+use super::{Check, Verbosity};
 use crate::text::{
     self, BOLD, DIM, Layout, MAX_NAMES, RED, WRITABLE, YELLOW, counted, explained, wrap,
 };
@@ -30,7 +30,7 @@ pub(super) fn text(
     check: &Check,
     rerun: &str,
     verbosity: Verbosity,
-    done: &[Finished],
+    done: &[Run],
     terminal: Option<usize>,
 ) -> String {
     let renderer = Renderer {
@@ -45,18 +45,18 @@ pub(super) fn text(
 }
 
 impl Renderer<'_> {
-    fn write(&self, out: &mut String, done: &[Finished]) -> fmt::Result {
+    fn write(&self, out: &mut String, done: &[Run]) -> fmt::Result {
         if let [alone] = done
-            && alone.outcome.run.judgement() == Judgement::Pass
+            && alone.judgement() == Judgement::Pass
         {
             self.write_caught(out, alone)?;
         }
         let mut named = Vec::new();
-        for system in done.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
+        for system in done.chunk_by(|a, b| a.system == b.system) {
             let mut failed = with_verdict(system, Judgement::Fail);
             // The shortest counterexample is the clearest, and a system's failures often share a cause.
-            failed.sort_by_key(|done| {
-                let first = simplest_first(done).into_iter().next();
+            failed.sort_by_key(|run| {
+                let first = simplest_first(run).into_iter().next();
                 first.map_or((true, usize::MAX), |found| {
                     (found.kind.is_liveness(), found.steps.len())
                 })
@@ -64,8 +64,8 @@ impl Renderer<'_> {
             if self.verbosity != Verbosity::All {
                 named.extend(failed.split_off(failed.len().min(1)));
             }
-            for done in failed {
-                self.write_failure(out, done)?;
+            for run in failed {
+                self.write_failure(out, run)?;
             }
         }
         write_named(out, &named, self.terminal)?;
@@ -81,11 +81,11 @@ impl Renderer<'_> {
     }
 
     /// Writes the counterexamples of a variant that was checked alone.
-    fn write_caught(&self, out: &mut String, done: &Finished) -> fmt::Result {
-        for (at, found) in simplest_first(done).into_iter().enumerate() {
+    fn write_caught(&self, out: &mut String, run: &Run) -> fmt::Result {
+        for (at, found) in simplest_first(run).into_iter().enumerate() {
             if at == 0 || self.verbosity == Verbosity::All {
                 writeln!(out)?;
-                self.write_counterexample(out, done, found)?;
+                self.write_counterexample(out, run, found)?;
             } else {
                 writeln!(out, "  {}", violated(found))?;
             }
@@ -93,30 +93,29 @@ impl Renderer<'_> {
         Ok(())
     }
 
-    fn write_failure(&self, out: &mut String, done: &Finished) -> fmt::Result {
-        let run = &done.outcome.run;
+    fn write_failure(&self, out: &mut String, run: &Run) -> fmt::Result {
         let (word, name) = (verdict(run).0, run.name());
         let width = self.terminal.unwrap_or(text::WIDTH);
         writeln!(out, "\n{RED}{word}{RED:#} {BOLD}{name}{BOLD:#}")?;
-        let first = unexpected(done).into_iter().next();
+        let first = unexpected(run).into_iter().next();
         // A walk may exceed the bounds of the search.
         let simulated = first.filter(|found| found.is_simulated());
         let bounds = simulated.map_or_else(|| run.bounds.clone(), Counterexample::shown_bounds);
         out.push_str(&text::bounds_below(&bounds, width));
-        let mut whys = why(done);
+        let mut whys = why(run);
         if let Some(first) = first {
-            self.write_counterexample(out, done, first)?;
+            self.write_counterexample(out, run, first)?;
             whys.retain(|why| *why != violated(first));
         }
         for why in whys.into_iter().chain(run.caveats()) {
             writeln!(out, "{}", wrap(&format!("  {why}"), 4, self.terminal))?;
         }
-        self.write_hint(out, done)?;
+        self.write_hint(out, run)?;
         writeln!(out, "  reproduce:  {}", self.check.command(run))
     }
 
-    fn write_hint(&self, out: &mut String, done: &Finished) -> fmt::Result {
-        let line = done.hint().map(|hint| format!("  hint: {hint}"));
+    fn write_hint(&self, out: &mut String, run: &Run) -> fmt::Result {
+        let line = run.hint.as_ref().map(|hint| format!("  hint: {hint}"));
         line.map_or(Ok(()), |line| {
             writeln!(out, "{}", wrap(&line, 4, self.terminal))
         })
@@ -125,11 +124,11 @@ impl Renderer<'_> {
     fn write_counterexample(
         &self,
         out: &mut String,
-        done: &Finished,
+        run: &Run,
         found: &Counterexample,
     ) -> fmt::Result {
-        let explanation = done.explanations.get(&found.property);
-        let mut properties = done.outcome.run.properties.iter();
+        let explanation = run.explanations.get(&found.property);
+        let mut properties = run.properties.iter();
         let property = properties.find(|property| property.name == found.property);
         let name = property.and_then(|property| property.counterexample.as_ref()?.file.clone());
         let name = name.unwrap_or_else(|| found.file_name());
@@ -147,11 +146,10 @@ impl Renderer<'_> {
         ))
     }
 
-    fn write_inconclusive(&self, out: &mut String, stopped: &[&Finished]) -> fmt::Result {
-        let (late, open): (Vec<&Finished>, _) =
-            stopped.iter().partition(|done| is_late(&done.outcome));
-        for done in open {
-            let (name, stop_reason) = (done.outcome.run.name(), stop_reason(self.check, done));
+    fn write_inconclusive(&self, out: &mut String, stopped: &[&Run]) -> fmt::Result {
+        let (late, open): (Vec<&Run>, _) = stopped.iter().partition(|run| is_late(run));
+        for run in open {
+            let (name, stop_reason) = (run.name(), stop_reason(self.check, run));
             let lines = stop_reason
                 .lines()
                 .map(|line| wrap(&format!("  {line}"), 4, self.terminal));
@@ -160,17 +158,13 @@ impl Renderer<'_> {
                 out,
                 "\n{YELLOW}inconclusive{YELLOW:#} {BOLD}{name}{BOLD:#}\n{stop_reason}"
             )?;
-            self.write_hint(out, done)?;
-            writeln!(
-                out,
-                "  reproduce:  {}",
-                self.check.command(&done.outcome.run)
-            )?;
+            self.write_hint(out, run)?;
+            writeln!(out, "  reproduce:  {}", self.check.command(run))?;
         }
         if late.is_empty() {
             return Ok(());
         }
-        let names: Vec<_> = late.iter().map(|done| done.outcome.run.name()).collect();
+        let names: Vec<_> = late.iter().map(|run| run.name()).collect();
         let runs = counted(names.len(), "run");
         let names = text::some(names.iter().map(String::as_str), MAX_NAMES);
         writeln!(
@@ -206,15 +200,15 @@ pub(crate) fn violation(
 }
 
 /// Returns the runs with this verdict.
-pub(super) fn with_verdict(done: &[Finished], judgement: Judgement) -> Vec<&Finished> {
+pub(super) fn with_verdict(done: &[Run], judgement: Judgement) -> Vec<&Run> {
     let with_verdict = done.iter();
     with_verdict
-        .filter(|done| done.outcome.run.judgement() == judgement)
+        .filter(|run| run.judgement() == judgement)
         .collect()
 }
 
 /// Writes one line for each failure that is not explained in full.
-fn write_named(out: &mut String, named: &[&Finished], terminal: Option<usize>) -> fmt::Result {
+fn write_named(out: &mut String, named: &[&Run], terminal: Option<usize>) -> fmt::Result {
     if named.is_empty() {
         return Ok(());
     }
@@ -223,11 +217,11 @@ fn write_named(out: &mut String, named: &[&Finished], terminal: Option<usize>) -
         out,
         "\n{RED}failed{RED:#} {BOLD}{others}{BOLD:#} {DIM}(-v explains each){DIM:#}"
     )?;
-    let widths = named.iter().map(|done| done.outcome.run.name().len());
+    let widths = named.iter().map(|run| run.name().len());
     let width = widths.max().unwrap_or_default();
-    for done in named {
-        let first = why(done).into_iter().next().unwrap_or_default();
-        let line = format!("  {:<width$}  {first}", done.outcome.run.name());
+    for run in named {
+        let first = why(run).into_iter().next().unwrap_or_default();
+        let line = format!("  {:<width$}  {first}", run.name());
         writeln!(out, "{}", wrap(&line, 4, terminal))?;
     }
     Ok(())
@@ -239,9 +233,9 @@ fn violated(found: &Counterexample) -> String {
 }
 
 /// Returns the reasons why a run fails, one per line, the simplest counterexample first.
-pub(super) fn why(done: &Finished) -> Vec<String> {
-    let found = unexpected(done);
-    let mut failures = done.outcome.run.failures();
+pub(super) fn why(run: &Run) -> Vec<String> {
+    let found = unexpected(run);
+    let mut failures = run.failures();
     for found in &found {
         let known = format!("{} is violated", found.property);
         failures.retain(|failure| *failure != known);
@@ -251,26 +245,20 @@ pub(super) fn why(done: &Finished) -> Vec<String> {
 }
 
 /// Returns the counterexamples of a correct model, or none for a variant.
-pub(super) fn unexpected(done: &Finished) -> Vec<&Counterexample> {
-    match done.outcome.run.is_correct() {
-        true => simplest_first(done),
+pub(super) fn unexpected(run: &Run) -> Vec<&Counterexample> {
+    match run.is_correct() {
+        true => simplest_first(run),
         false => Vec::new(),
     }
 }
 
 /// Returns the counterexamples that determine a run's verdict, simplest first.
-fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
-    let run = &done.outcome.run;
+fn simplest_first(run: &Run) -> Vec<&Counterexample> {
     let is_decisive = |found: &&Counterexample| {
         let mut properties = run.properties.iter();
         properties.any(|property| property.name == found.property && property.expected.is_some())
     };
-    let mut found: Vec<_> = done
-        .outcome
-        .counterexamples
-        .iter()
-        .filter(is_decisive)
-        .collect();
+    let mut found: Vec<_> = run.counterexamples.iter().filter(is_decisive).collect();
     // Safety violations are easier to read than liveness violations.
     // Among those, a call without a reply blocks its client's later calls, and so causes the others.
     found.sort_by_key(|found| {
@@ -284,30 +272,29 @@ fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
 }
 
 /// Returns whether the time limit had expired before this run started.
-pub(super) fn is_late(outcome: &Outcome) -> bool {
-    outcome.stop == Some(Stop::Time)
-        && outcome.run.depth == 0
-        && !outcome.run.complete
-        && !outcome.run.is_by(Strategy::Pairs)
-        && !outcome.run.is_by(Strategy::Induction)
+pub(super) fn is_late(run: &Run) -> bool {
+    run.stop == Some(Stop::Time)
+        && run.depth == 0
+        && !run.complete
+        && run.strategy != Strategy::Pairs
+        && run.strategy != Strategy::Induction
 }
 
 /// Describes why a run is inconclusive: the limit that has stopped it, its cuts and its omissions.
-pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
-    let run = &done.outcome.run;
-    let mut lines = match done.induction() {
+pub(super) fn stop_reason(check: &Check, run: &Run) -> String {
+    let induction = run.assurance.as_ref().and_then(|it| it.induction.as_ref());
+    let mut lines = match induction {
         Some(induction) => vec![induction.to_string()],
         None if run.complete && !run.has_full_extent() => Vec::new(),
-        None => vec![extent(check, done)],
+        None => vec![extent(check, run)],
     };
     lines.extend(run.caveats());
     lines.join("\n")
 }
 
 /// Describes the limit that has stopped a run, and the properties that remain undecided.
-fn extent(check: &Check, done: &Finished) -> String {
-    let run: &Run = &done.outcome.run;
-    let limit = match done.outcome.stop {
+fn extent(check: &Check, run: &Run) -> String {
+    let limit = match run.stop {
         Some(Stop::States) if check.max_states.is_some() => "--max-states",
         Some(Stop::States) => "the checker's maximum number of states",
         Some(Stop::Time) => "--timeout",
@@ -315,7 +302,7 @@ fn extent(check: &Check, done: &Finished) -> String {
         Some(Stop::Memory) if check.memory.is_none() => "the available memory (see `ulimit`)",
         Some(Stop::Memory) => "--memory",
         Some(Stop::Interrupt) => "an interrupt",
-        None if run.is_by(Strategy::Simulation) => "the number of walks",
+        None if run.strategy == Strategy::Simulation => "the number of walks",
         None => "no limit",
     };
     let is_open = |property: &&PropertyVerdict| {
@@ -326,7 +313,7 @@ fn extent(check: &Check, done: &Finished) -> String {
     let states = counted(run.states, "state");
     let mut stop_reason = if run.complete {
         format!("covered {states}")
-    } else if run.is_by(Strategy::Pairs) && done.outcome.stop.is_none() {
+    } else if run.strategy == Strategy::Pairs && run.stop.is_none() {
         "--method pairs gives no pass".to_owned()
     } else {
         format!("ended by {limit} after {states} at depth {}", run.depth)

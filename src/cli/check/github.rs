@@ -6,13 +6,13 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 
 use anyhow::{Context, Result};
-use concord_checker::engine::{Judgement, Report};
+use concord_checker::engine::{Judgement, Report, Run};
 use concord_search::counterexample::sequence::Sequence;
 use concord_search::counterexample::text::{States, tell};
 use concord_search::readable::{cut, visible, visible_lines};
 
 use super::failures::{stop_reason, unexpected, why, with_verdict};
-use super::{Check, Finished, claims, summary, table};
+use super::{Check, claims, summary, table};
 use crate::Console;
 use crate::text::{WRITABLE, counted, grouped};
 
@@ -29,21 +29,15 @@ const MAX_MESSAGE: usize = 2_000;
 const MAX_SUMMARY: usize = 1 << 20;
 
 /// Writes annotations and the job summary, if the command runs in GitHub Actions.
-pub(super) fn annotate(
-    check: &Check,
-    done: &[Finished],
-    report: &Report,
-    console: &mut Console<'_>,
-) -> Result<()> {
+pub(super) fn annotate(check: &Check, report: &Report, console: &mut Console<'_>) -> Result<()> {
     if env::var_os("GITHUB_ACTIONS").is_none_or(|value| value != "true") {
         return Ok(());
     }
+    let done = &report.runs;
     let failed = ranked(done, Judgement::Fail);
-    annotate_runs(console, "error", &failed, |done| why(done).join("; "));
+    annotate_runs(console, "error", &failed, |run| why(run).join("; "));
     let stopped = ranked(done, Judgement::Inconclusive);
-    annotate_runs(console, "warning", &stopped, |done| {
-        stop_reason(check, done)
-    });
+    annotate_runs(console, "warning", &stopped, |run| stop_reason(check, run));
 
     let Some(file) = env::var_os("GITHUB_STEP_SUMMARY").filter(|file| !file.is_empty()) else {
         return Ok(());
@@ -70,12 +64,12 @@ pub(super) fn annotate(
 ///
 /// Systems take turns, because the failures of one system often share a cause. Within a system, short
 /// counterexamples come first.
-fn ranked(done: &[Finished], verdict: Judgement) -> Vec<&Finished> {
+fn ranked(done: &[Run], verdict: Judgement) -> Vec<&Run> {
     let mut ranked = Vec::new();
-    for system in done.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
+    for system in done.chunk_by(|a, b| a.system == b.system) {
         let mut runs = with_verdict(system, verdict);
-        runs.sort_by_key(|done| {
-            unexpected(done)
+        runs.sort_by_key(|run| {
+            unexpected(run)
                 .first()
                 .map_or(usize::MAX, |it| it.steps.len())
         });
@@ -89,8 +83,8 @@ fn ranked(done: &[Finished], verdict: Judgement) -> Vec<&Finished> {
 fn annotate_runs(
     console: &mut Console<'_>,
     level: &str,
-    runs: &[&Finished],
-    message: impl Fn(&Finished) -> String,
+    runs: &[&Run],
+    message: impl Fn(&Run) -> String,
 ) {
     let mut annotate = |title: String, text: String| {
         console.annotate(level, &title, &cut(text, MAX_MESSAGE));
@@ -99,17 +93,16 @@ fn annotate_runs(
         true => runs.split_at(MAX_ANNOTATIONS - 1),
         false => (runs, &[][..]),
     };
-    for done in shown {
-        annotate(title(done), message(done));
+    for run in shown {
+        annotate(title(run), message(run));
     }
     if !rest.is_empty() {
-        let titles: Vec<String> = rest.iter().map(|done| title(done)).collect();
+        let titles: Vec<String> = rest.iter().map(|run| title(run)).collect();
         annotate(counted(rest.len(), "more run"), titles.join("\n"));
     }
 }
 
-fn title(done: &Finished) -> String {
-    let run = &done.outcome.run;
+fn title(run: &Run) -> String {
     format!("{} {}", table::verdict(run).0, run.name())
 }
 
@@ -134,8 +127,8 @@ struct Failure {
 impl Summary {
     fn new(
         check: &Check,
-        done: &[Finished],
-        failed: &[&Finished],
+        done: &[Run],
+        failed: &[&Run],
         report: &Report,
     ) -> Result<Self, fmt::Error> {
         let (word, _, details) = summary::verdict_of(report, done.len());
@@ -146,13 +139,13 @@ impl Summary {
         let mut table = String::from(
             "| system | passed | failed | inconclusive | states |\n|---|---:|---:|---:|---:|\n",
         );
-        for runs in done.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
+        for runs in done.chunk_by(|a, b| a.system == b.system) {
             let number = |judgement| with_verdict(runs, judgement).len();
-            let states: usize = runs.iter().map(|done| done.outcome.run.states).sum();
+            let states: usize = runs.iter().map(|run| run.states).sum();
             writeln!(
                 table,
                 "| {} | {} | {} | {} | {} |",
-                escaped(&runs[0].outcome.run.system),
+                escaped(&runs[0].system),
                 number(Judgement::Pass),
                 number(Judgement::Fail),
                 number(Judgement::Inconclusive),
@@ -217,19 +210,19 @@ impl Summary {
 }
 
 impl Failure {
-    fn new(check: &Check, done: &Finished, with_details: bool) -> Result<Self, fmt::Error> {
+    fn new(check: &Check, run: &Run, with_details: bool) -> Result<Self, fmt::Error> {
         let mut failure = Failure::default();
         let (causes, [diagram, steps]) = (&mut failure.causes, &mut failure.details);
-        writeln!(causes, "\n### {}\n", escaped(&title(done)))?;
-        for why in why(done) {
+        writeln!(causes, "\n### {}\n", escaped(&title(run)))?;
+        for why in why(run) {
             writeln!(causes, "- {}", escaped(&cut(why, MAX_MESSAGE)))?;
         }
-        let found = unexpected(done).into_iter().next();
-        let explanation = found.and_then(|found| done.explanations.get(&found.property));
+        let found = unexpected(run).into_iter().next();
+        let explanation = found.and_then(|found| run.explanations.get(&found.property));
         if let Some(cause) = explanation.map(|it| &it.cause).filter(|it| !it.is_empty()) {
             writeln!(causes, "\n{}", escaped(&cut(cause.clone(), MAX_MESSAGE)))?;
         }
-        writeln!(causes, "\n{}", code_span(&check.command(&done.outcome.run)))?;
+        writeln!(causes, "\n{}", code_span(&check.command(run)))?;
         failure.has_counterexample = found.is_some();
         let Some(found) = found.filter(|_| with_details) else {
             return Ok(failure);

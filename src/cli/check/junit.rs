@@ -13,8 +13,8 @@ use concord_search::counterexample::text::{States, tell};
 use concord_search::readable::visible_lines;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite, XmlString};
 
+use super::Check;
 use super::failures::{stop_reason, unexpected, why};
-use super::{Check, Finished};
 use crate::{exit, files, text};
 
 /// The name of the suite and the case that stand for the command itself.
@@ -36,14 +36,14 @@ pub(crate) struct FileCase {
 }
 
 /// Writes the report on all runs.
-pub(super) fn write(file: &Path, check: &Check, done: &[Finished], seconds: f64) -> Result<()> {
+pub(super) fn write(file: &Path, check: &Check, done: &[Run], seconds: f64) -> Result<()> {
     let mut report = Report::new(xml(&format!("{} {}", check.program, check.subcommand())));
     report.set_time(Duration::from_secs_f64(seconds));
-    for runs in done.chunk_by(|a, b| a.outcome.run.model == b.outcome.run.model) {
-        let mut suite = TestSuite::new(xml(&runs[0].outcome.run.model));
-        let seconds = runs.iter().map(|done| done.outcome.run.seconds).sum();
+    for runs in done.chunk_by(|a, b| a.model == b.model) {
+        let mut suite = TestSuite::new(xml(&runs[0].model));
+        let seconds = runs.iter().map(|run| run.seconds).sum();
         suite.set_time(Duration::from_secs_f64(seconds));
-        suite.add_test_cases(runs.iter().map(|done| case(check, done)));
+        suite.add_test_cases(runs.iter().map(|run| case(check, run)));
         report.add_test_suite(suite);
     }
     save(file, report)
@@ -183,14 +183,13 @@ fn xml(text: &str) -> XmlString {
     visible_lines(text).into()
 }
 
-fn case(check: &Check, done: &Finished) -> TestCase {
-    let run = &done.outcome.run;
+fn case(check: &Check, run: &Run) -> TestCase {
     let reproduce = || format!("reproduce: {}", check.command(run));
     let status = match run.judgement() {
         Judgement::Pass => TestCaseStatus::success(),
         Judgement::Fail => {
-            let parts = unexpected(done).into_iter().map(|found| {
-                let explanation = done.explanations.get(&found.property);
+            let parts = unexpected(run).into_iter().map(|found| {
+                let explanation = run.explanations.get(&found.property);
                 let lines = tell(found, explanation, States::Changes);
                 let lines: String = lines.iter().map(|line| format!("{line}\n")).collect();
                 let cause = explanation.map_or("", |it| &it.cause);
@@ -198,19 +197,19 @@ fn case(check: &Check, done: &Finished) -> TestCase {
                 format!("{}\n{lines}", heading.trim_end())
             });
             let steps: String = parts.collect();
-            let why = why(done).join("; ");
+            let why = why(run).join("; ");
             failed(NonSuccessKind::Failure, &why, &(steps + &reproduce()))
         }
         // An inconclusive run must not look like success.
         Judgement::Inconclusive => failed(
             NonSuccessKind::Error,
-            &stop_reason(check, done),
+            &stop_reason(check, run),
             &reproduce(),
         ),
     };
     let mut case = case_of(run, status);
-    let mut caveats = Vec::from_iter(done.caveat.map(str::to_owned));
-    caveats.extend(text::caveats(run, done.assurance.as_ref()));
+    let mut caveats = Vec::from_iter(run.caveat.map(str::to_owned));
+    caveats.extend(text::caveats(run));
     if !caveats.is_empty() {
         case.set_system_out(xml(&caveats.join("\n")));
     }

@@ -19,22 +19,17 @@ pub(crate) mod summary;
 mod table;
 mod waiver;
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::{Args, ValueEnum};
-use concord_checker::engine::{Judgement, OpenCheck, Outcome, Report, Run};
+use concord_checker::engine::{Judgement, OpenCheck, Report, Run};
 use concord_checker::registry::{Budget, CheckOptions, Named, Reduction};
-use concord_search::assurance::Assurance;
-use concord_search::counterexample::explanation::Explanation;
-use concord_search::diagnostics::AuditReport;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
-use concord_search::limits::{Limits, Notice, Stop};
-use concord_search::proof::Induction;
+use concord_search::limits::{Limits, Stop};
 use concord_search::watch::Working;
 use serde::{Deserialize, Serialize};
 
@@ -52,7 +47,7 @@ pub(crate) use backend::Backend;
 pub use bar::Bar;
 pub(crate) use failures::violation;
 pub use resume::Resume;
-pub(crate) use runner::{Next, OnOutcome, Runner};
+pub(crate) use runner::{Next, OnRun, Runner};
 pub use table::verdict;
 
 /// The maximum value of `--workers`. It repeats `Process::MOST`, which exists only with the `distributed` feature.
@@ -339,39 +334,6 @@ enum Verbosity {
     All,
 }
 
-/// A finished run, with the explanations of its counterexamples.
-struct Finished {
-    outcome: Outcome,
-    assurance: Option<Assurance>,
-    /// The model's caveat.
-    caveat: Option<&'static str>,
-    /// The explanation of each counterexample, by property name.
-    explanations: BTreeMap<String, Explanation>,
-    /// The notices of the run's diagnosis.
-    notices: Vec<Notice>,
-}
-
-impl Finished {
-    fn audits(&self) -> impl Iterator<Item = &AuditReport> {
-        self.notices.iter().filter_map(|notice| match notice {
-            Notice::Audit(report) => Some(report),
-            _ => None,
-        })
-    }
-
-    fn induction(&self) -> Option<&Induction> {
-        self.assurance.as_ref()?.induction.as_ref()
-    }
-
-    /// Returns the reason why the search of a node does not finish.
-    fn hint(&self) -> Option<&str> {
-        self.notices.iter().find_map(|notice| match notice {
-            Notice::Growth(hint) => Some(&**hint),
-            _ => None,
-        })
-    }
-}
-
 impl Check {
     /// Runs the subcommand.
     pub fn run(mut self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
@@ -425,6 +387,12 @@ impl Check {
             seed: self.seed,
         };
         open(&mut selected, settings);
+        // The audits then take no time from the searches and their rounds.
+        if !self.is_distributed() {
+            for Selected { subject, .. } in &mut selected {
+                subject.defer_audits();
+            }
+        }
         let warning = selected
             .is_empty()
             .then_some("no run is selected: this partition is empty");
@@ -461,7 +429,7 @@ impl Check {
                 if let Some(file) = self.junit.as_ref().filter(|_| !done.is_empty()) {
                     junit::write(file, &self, &done, started.elapsed().as_secs_f64())?;
                 }
-                done.retain(|done| done.outcome.run.judgement() == Judgement::Fail);
+                done.retain(|run| run.judgement() == Judgement::Fail);
                 if self.format == Format::Human && !self.quiet {
                     let rerun = registry.rerun_command();
                     console.print(failures::text(
@@ -477,25 +445,20 @@ impl Check {
             Ok(()) => {}
         }
         let seconds = rounded(started.elapsed().as_secs_f64());
-        let runs = done.iter().map(|done| done.outcome.run.clone()).collect();
-        let mut report = Report::new(runs, seconds);
-        let is_interrupted = done
-            .iter()
-            .any(|done| done.outcome.stop == Some(Stop::Interrupt));
+        let mut report = Report::new(done, seconds);
+        let done = &report.runs;
+        let is_interrupted = done.iter().any(|run| run.stop == Some(Stop::Interrupt));
         // The interrupted run may have passed, but the later runs never started.
         if is_interrupted && report.verdict == Judgement::Pass {
             report.verdict = Judgement::Inconclusive;
         }
         if let Some(file) = &self.junit {
-            junit::write(file, &self, &done, seconds)?;
+            junit::write(file, &self, done, seconds)?;
         }
         match self.format {
-            Format::Json => console.print_document(&document::of(
-                &report,
-                &done,
-                warning,
-                skipped.as_deref(),
-            ))?,
+            Format::Json => {
+                console.print_document(&document::of(&report, warning, skipped.as_deref()))?
+            }
             Format::Human => {
                 let verbosity = self.verbosity(console);
                 if verbosity != Verbosity::Verdict {
@@ -504,26 +467,26 @@ impl Check {
                         &self,
                         &rerun,
                         verbosity,
-                        &done,
+                        done,
                         console.width,
                     ))?;
-                    let explanations = done.iter().flat_map(|done| done.explanations.values());
+                    let explanations = done.iter().flat_map(|run| run.explanations.values());
                     self.filter.warn_unmatched(explanations, console);
                 }
-                console.print(claims::text(&self, verbosity, &done, console.width))?;
+                console.print(claims::text(&self, verbosity, done, console.width))?;
                 let all = selected.iter().map(|selected| selected.variants.len());
-                for line in summary::qualifications(&done) {
+                for line in summary::qualifications(done) {
                     console.print(summary::caution(&line))?;
                 }
                 console.print(summary::without_comparisons(skipped.as_deref()))?;
                 console.print(summary::text(&report, all.sum()))?;
                 if verbosity == Verbosity::All {
-                    console.print(claims::explanations(&done, console.width))?;
+                    console.print(claims::explanations(done, console.width))?;
                 }
             }
         }
         if console.owns_process {
-            github::annotate(&self, &done, &report, console)?;
+            github::annotate(&self, &report, console)?;
         }
         Ok(match is_interrupted {
             true => exit::INTERRUPTED,
@@ -545,7 +508,7 @@ impl Check {
         registry: &Registry,
         selected: &[Selected],
         backend: Backend,
-        all: &mut Vec<Finished>,
+        all: &mut Vec<Run>,
         console: &mut Console<'_>,
     ) -> Result<()> {
         let mut runner = Runner::new(
@@ -554,8 +517,6 @@ impl Check {
             backend,
             selected,
         );
-        // The processes of a distributed search must agree on the result of the audit.
-        runner.defers_diagnoses = !self.is_distributed();
         runner.out = saved::Out::of(self.out.as_deref(), registry);
         let verbosity = match self.format {
             Format::Human => self.verbosity(console),
@@ -566,64 +527,53 @@ impl Check {
         let is_alone = runner.is_alone();
         let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
         let started = Instant::now();
-        runner.run(
-            console,
-            &mut |console, selected, _, (mut outcome, mut assurance)| {
-                let _working = Working::on(&outcome.run.name());
-                outcome.run.seconds = rounded(outcome.run.seconds);
-                if let Some(assurance) = assurance.as_mut().filter(|it| !it.is_strict) {
-                    let elapsed = started.elapsed();
-                    self.waive(registry, &mut outcome.run, assurance, elapsed, console);
+        runner.run(console, &mut |console, selected, mut run| {
+            let _working = Working::on(&run.name());
+            run.seconds = rounded(run.seconds);
+            self.waive(registry, &mut run, started.elapsed(), console)?;
+            // A valid change of a protocol can make an action or a state unnecessary, so the model is not to blame.
+            if self.no_comparisons && !self.strict {
+                for omission in run.omissions.clone() {
+                    run.excuse(&omission);
                 }
-                // A valid change of a protocol can make an action or a state unnecessary, so the model is not to blame.
-                if self.no_comparisons && !self.strict {
-                    for omission in outcome.run.omissions.clone() {
-                        outcome.run.excuse(&omission);
-                    }
-                }
-                for warning in assurance.iter().flat_map(|it| &it.warnings) {
-                    console.warning(format_args!("{}: {warning}", outcome.run.name()));
-                }
-                let has_failed = outcome.run.judgement() == Judgement::Fail;
-                let (diagnosis, mut notices) = runner.take_diagnosis(all.len());
-                let is_last = all.len() + 1 == runs
-                    || has_failed && self.fail_fast
-                    || outcome.stop == Some(Stop::Interrupt);
+            }
+            for warning in run.assurance.iter().flat_map(|it| &it.warnings) {
+                console.warning(format_args!("{}: {warning}", run.name()));
+            }
+            let has_failed = run.judgement() == Judgement::Fail;
+            let is_last = all.len() + 1 == runs
+                || has_failed && self.fail_fast
+                || run.stop == Some(Stop::Interrupt);
+            if let Some(diagnosis) = run.deferred.take() {
                 // The models of `--node` share their steps, so one audit covers them all.
                 if is_last || !registry.has_node() {
                     let audits = diagnosis.audit(&self.limits(console));
-                    notices.extend(audits.with_context(|| outcome.run.name())?);
+                    let audits = audits.with_context(|| run.name())?;
+                    run.audits.extend(audits);
                 }
-                if !failures::is_late(&outcome) {
-                    notices.extend(diagnosis.growth());
+                if !failures::is_late(&run) {
+                    run.hint = diagnosis.growth();
                 }
-                let is_shown = has_failed || is_alone || self.out.is_some();
-                let explanations = match is_shown {
-                    true => saved::explain(&*selected.subject, &outcome),
-                    false => BTreeMap::new(),
-                };
-                if let Some(out) = runner.out {
-                    let all = saved::of(&outcome, &explanations);
-                    saved::save_all(out, &mut outcome, &all)?;
-                }
-                match verbosity {
-                    Verbosity::Verdict => {}
-                    Verbosity::Systems => console.print(lines.after(&outcome.run))?,
-                    Verbosity::Runs | Verbosity::All => console.print(table.row(&outcome.run))?,
-                }
-                all.push(Finished {
-                    outcome,
-                    assurance,
-                    caveat: selected.subject.caveat(),
-                    explanations,
-                    notices,
-                });
-                Ok(match has_failed && self.fail_fast {
-                    true => Next::Stop,
-                    false => Next::Continue,
-                })
-            },
-        )?;
+            }
+            if has_failed || is_alone || self.out.is_some() {
+                saved::explain(&*selected.subject, &mut run);
+            }
+            if let Some(out) = runner.out {
+                let all = saved::of(&run);
+                saved::save_all(out, &mut run, &all)?;
+            }
+            match verbosity {
+                Verbosity::Verdict => {}
+                Verbosity::Systems => console.print(lines.after(&run))?,
+                Verbosity::Runs | Verbosity::All => console.print(table.row(&run))?,
+            }
+            all.push(run);
+            Ok(if has_failed && self.fail_fast {
+                Next::Stop
+            } else {
+                Next::Continue
+            })
+        })?;
         if verbosity == Verbosity::Systems {
             console.print(lines.end())?;
         }
@@ -635,31 +585,33 @@ impl Check {
         &self,
         registry: &Registry,
         run: &mut Run,
-        assurance: &mut Assurance,
         elapsed: Duration,
         console: &mut Console<'_>,
-    ) {
-        if self.bound.is_empty() {
-            return;
+    ) -> Result<()> {
+        if self.bound.is_empty() || run.is_strict || run.assurance.is_none() {
+            return Ok(());
         }
         let Some(model) = registry.find(&run.model) else {
-            return;
+            return Ok(());
         };
         let limits = Limits {
             timeout: self.timeout.map(|timeout| timeout.saturating_sub(elapsed)),
             ..self.limits(console)
         };
-        let names = waiver::apply(run, model, &self.bound, self.budget.budget(), &limits);
+        let names = waiver::apply(run, model, &self.bound, self.budget.budget(), &limits)?;
         if names.is_empty() {
-            return;
+            return Ok(());
         }
         let names = names.join(", ");
         console.note(format_args!(
             "{}: never taken or reached within these bounds: {names}",
             run.model
         ));
-        let restriction = format!("--bound waives {names}");
-        assurance.restrictions.push(restriction.into());
+        if let Some(assurance) = &mut run.assurance {
+            let restriction = format!("--bound waives {names}");
+            assurance.restrictions.push(restriction.into());
+        }
+        Ok(())
     }
 
     /// Applies `--bound`. Fails if no selected model has one of the bounds.

@@ -9,11 +9,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use concord_checker::engine::{Judgement, Outcome};
+use concord_checker::engine::{Judgement, Run};
 use concord_checker::registry::Budget;
-use concord_search::assurance::Assurance;
 use concord_search::counterexample::format::{CORRECT, run_name};
-use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
 use concord_search::progress::Estimate;
@@ -46,13 +44,9 @@ pub(crate) struct Runner<'a> {
     /// The number of runs that execute at once.
     workers: usize,
     /// The queued runs by state limit and index, each with the result of its previous round.
-    waiting: Mutex<BTreeMap<(usize, usize), Option<Assured>>>,
-    /// Whether the caller completes each run's diagnosis, so that it takes no time from the searches and their rounds.
-    pub(super) defers_diagnoses: bool,
+    waiting: Mutex<BTreeMap<(usize, usize), Option<Run>>>,
     /// The directory in which counterexamples are saved while they are being shrunk.
     pub(super) out: Option<Out<'a>>,
-    /// For each run, the deferred diagnosis of its last round, or else the notices of the completed one.
-    diagnoses: Mutex<BTreeMap<usize, (Diagnosis, Vec<Notice>)>>,
 }
 
 /// Whether to continue with the remaining runs.
@@ -62,15 +56,11 @@ pub(crate) enum Next {
     Stop,
 }
 
-/// A callback that receives the model, variant and outcome of each run.
-pub(crate) type OnOutcome<'f, 'a, O, T> =
-    dyn FnMut(&mut Console<'_>, &'a Selected, Option<&'static str>, O) -> T + 'f;
+/// A callback that receives each run with its model.
+pub(crate) type OnRun<'f, 'a, T> = dyn FnMut(&mut Console<'_>, &'a Selected, Run) -> T + 'f;
 
-/// The outcome of a run, with the assumptions of its search, such as fingerprints or symmetry reduction.
-type Assured = (Outcome, Option<Assurance>);
-
-/// The outcome, error or panic of a run.
-type RunResult = thread::Result<Result<Assured, SearchError>>;
+/// The result, error or panic of a run.
+type RunResult = thread::Result<Result<Run, SearchError>>;
 
 /// A message from a worker to the thread that owns the console.
 enum Event {
@@ -114,19 +104,8 @@ impl<'a> Runner<'a> {
             workers,
             waiting: Mutex::new((0..runs.len()).map(|at| ((first, at), None)).collect()),
             runs,
-            defers_diagnoses: false,
             out: None,
-            diagnoses: Mutex::default(),
         }
-    }
-
-    /// Returns the deferred diagnosis of the finished run with this index, and the notices of a completed one.
-    pub(super) fn take_diagnosis(&self, index: usize) -> (Diagnosis, Vec<Notice>) {
-        let mut diagnoses = self
-            .diagnoses
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        diagnoses.remove(&index).unwrap_or_default()
     }
 
     /// Returns whether the check consists of exactly one run.
@@ -134,11 +113,11 @@ impl<'a> Runner<'a> {
         self.runs.len() == 1
     }
 
-    /// Executes all runs and passes their outcomes to `each` in order, until a run is interrupted or `each` stops.
+    /// Executes all runs and passes them to `each` in order, until a run is interrupted or `each` stops.
     pub(crate) fn run(
         &self,
         console: &mut Console<'_>,
-        each: &mut OnOutcome<'_, 'a, Assured, Result<Next>>,
+        each: &mut OnRun<'_, 'a, Result<Next>>,
     ) -> Result<()> {
         let bar = Bar::start(console);
         let interrupt = console.interrupt.clone();
@@ -152,7 +131,7 @@ impl<'a> Runner<'a> {
             let mut early: BTreeMap<usize, RunResult> = BTreeMap::new();
             // Each round of a run repeats the notes of the one before.
             let mut notes = BTreeSet::new();
-            for (at, (selected, variant)) in self.runs.iter().enumerate() {
+            for (at, (selected, _)) in self.runs.iter().enumerate() {
                 let outcome = loop {
                     if let Some(outcome) = early.remove(&at) {
                         break outcome;
@@ -165,9 +144,9 @@ impl<'a> Runner<'a> {
                         Event::RunResult(at, outcome) => _ = early.insert(at, *outcome),
                     }
                 };
-                let is_last = matches!(&outcome, Ok(Ok((outcome, _))) if outcome.stop == Some(Stop::Interrupt));
+                let is_last = matches!(&outcome, Ok(Ok(run)) if run.stop == Some(Stop::Interrupt));
                 let shown = match outcome {
-                    Ok(Ok(outcome)) => bar.0.suspend(|| each(console, selected, *variant, outcome)),
+                    Ok(Ok(run)) => bar.0.suspend(|| each(console, selected, run)),
                     Ok(Err(error)) => Err(error.into()),
                     Err(panic) => {
                         interrupt.store(true, Ordering::Relaxed);
@@ -195,16 +174,16 @@ impl<'a> Runner<'a> {
                 self.make(bar, events, at, states, earlier)
             }));
             let max_states = self.limits.max_states.unwrap_or(usize::MAX);
-            if let Ok(Ok(assured)) = &outcome
-                && needs_more_states(assured, states)
+            if let Ok(Ok(run)) = &outcome
+                && needs_more_states(run, states)
                 && states < max_states
             {
                 let more = states.saturating_mul(GROWTH).min(max_states);
-                self.waiting().insert((more, at), Some(assured.clone()));
+                self.waiting().insert((more, at), Some(run.clone()));
                 continue;
             }
-            if let Ok(Ok((outcome, _))) = &outcome {
-                watchdog::record(&outcome.run);
+            if let Ok(Ok(run)) = &outcome {
+                watchdog::record(run);
             }
             if matches!(outcome, Ok(Err(_))) {
                 // The error ends the check once it is reported, which waits for the earlier runs.
@@ -220,7 +199,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    fn waiting(&self) -> std::sync::MutexGuard<'_, BTreeMap<(usize, usize), Option<Assured>>> {
+    fn waiting(&self) -> std::sync::MutexGuard<'_, BTreeMap<(usize, usize), Option<Run>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -231,15 +210,15 @@ impl<'a> Runner<'a> {
         events: &mpsc::Sender<Event>,
         at: usize,
         states: usize,
-        earlier: Option<Assured>,
-    ) -> Result<Assured, SearchError> {
+        earlier: Option<Run>,
+    ) -> Result<Run, SearchError> {
         let (selected, variant) = self.runs[at];
         let now = Instant::now();
-        if let Some((earlier, assurance)) = earlier
+        if let Some(earlier) = earlier
             && self.deadline.is_some_and(|deadline| deadline <= now)
         {
             let stop = Some(Stop::Time);
-            return Ok((Outcome { stop, ..earlier }, assurance));
+            return Ok(Run { stop, ..earlier });
         }
         let limits = Limits {
             threads: (self.limits.threads / self.workers).max(1),
@@ -261,23 +240,18 @@ impl<'a> Runner<'a> {
             events,
             out: self.out,
             paths: RefCell::default(),
-            mistake: RefCell::default(),
-            assurance: RefCell::default(),
-            defers_diagnosis: self.defers_diagnoses,
-            diagnosis: RefCell::default(),
-            notices: RefCell::default(),
         };
-        let outcome = self
+        let result = self
             .backend
             .check(&**subject, variant, self.budget, &limits, &watcher);
-        let diagnosis = (watcher.diagnosis.take(), watcher.notices.take());
-        let mut diagnoses = self
-            .diagnoses
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        diagnoses.insert(at, diagnosis);
-        match (outcome, watcher.mistake.take()) {
-            (Err(SearchError::Invalid { why }), _) | (_, Some(why)) => {
+        for reason in result.iter().flat_map(Run::reasons) {
+            watcher.note(&reason);
+        }
+        match result {
+            Err(SearchError::Invalid { why })
+            | Ok(Run {
+                error: Some(why), ..
+            }) => {
                 // No report will show the violations that the search has found before the error.
                 watcher
                     .paths
@@ -287,15 +261,15 @@ impl<'a> Runner<'a> {
                 let why = format!("{}: {why}", watcher.name);
                 Err(SearchError::Invalid { why })
             }
-            (outcome, None) => Ok((outcome?, watcher.assurance.take())),
+            result => result,
         }
     }
 }
 
 /// Returns whether the limit of `states` left a run undecided, or cut its deeper search short.
-fn needs_more_states((outcome, assurance): &Assured, states: usize) -> bool {
-    let partial = assurance.as_ref().and_then(|it| it.partial_states);
-    outcome.stop == Some(Stop::States) && outcome.run.judgement() == Judgement::Inconclusive
+fn needs_more_states(run: &Run, states: usize) -> bool {
+    let partial = run.partial_states();
+    run.stop == Some(Stop::States) && run.judgement() == Judgement::Inconclusive
         || partial.is_some_and(|partial| partial >= states)
 }
 
@@ -309,11 +283,6 @@ struct Watcher<'a> {
     out: Option<Out<'a>>,
     /// The steps of violations that are not shown yet.
     paths: RefCell<Vec<String>>,
-    mistake: RefCell<Option<String>>,
-    assurance: RefCell<Option<Assurance>>,
-    defers_diagnosis: bool,
-    diagnosis: RefCell<Diagnosis>,
-    notices: RefCell<Vec<Notice>>,
 }
 
 impl Watcher<'_> {
@@ -343,12 +312,9 @@ impl Observer for Watcher<'_> {
     }
 
     fn notice(&self, notice: &Notice) {
-        match notice {
-            Notice::Invalid(why) => *self.mistake.borrow_mut() = Some(why.clone()),
-            Notice::Audit(_) | Notice::Growth(_) => self.notices.borrow_mut().push(notice.clone()),
-            // The bar reports the progress.
-            Notice::Running(_) => {}
-            notice => self.note(&saved::note(notice, self.out)),
+        // The bar reports the progress.
+        if !matches!(notice, Notice::Running(_)) {
+            self.note(&saved::note(notice, self.out));
         }
     }
 
@@ -361,17 +327,5 @@ impl Observer for Watcher<'_> {
             String::from_iter(steps)
         );
         self.paths.borrow_mut().push(path);
-    }
-
-    fn finished(&self, assurance: &Assurance) {
-        *self.assurance.borrow_mut() = Some(assurance.clone());
-    }
-
-    fn defer(&self, diagnosis: Diagnosis) -> Option<Diagnosis> {
-        if !self.defers_diagnosis {
-            return Some(diagnosis);
-        }
-        self.diagnosis.replace(diagnosis);
-        None
     }
 }

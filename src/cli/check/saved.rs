@@ -1,15 +1,15 @@
 //! Explains counterexamples and saves them to files.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::PoisonError;
 
 use anyhow::{Context, Result};
-use concord_checker::engine::Outcome;
+use concord_checker::engine::Run;
 use concord_checker::registry::Subject;
-use concord_search::counterexample::explanation::{Explanation, Saved};
+use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::format::Counterexample;
 use concord_search::disk::folder;
 use concord_search::limits::Notice;
@@ -168,25 +168,25 @@ pub(crate) fn create(directory: &Path) -> Result<()> {
         .with_context(|| format!("cannot write to the directory {}", directory.display()))
 }
 
-/// Explains the counterexamples of a run, by property name.
-pub(crate) fn explain(subject: &dyn Subject, outcome: &Outcome) -> BTreeMap<String, Explanation> {
-    let found = outcome.counterexamples.iter();
+/// Adds the explanations of a run's counterexamples.
+pub(crate) fn explain(subject: &dyn Subject, run: &mut Run) {
+    let found = run.counterexamples.iter();
     let pairs = found.filter_map(|found| Some((found.property.clone(), subject.explain(found)?)));
-    pairs.collect()
+    run.explanations = pairs.collect();
 }
 
 /// Returns the counterexamples of a run with their explanations.
-pub(crate) fn of(outcome: &Outcome, explanations: &BTreeMap<String, Explanation>) -> Vec<Saved> {
-    let saved = outcome.counterexamples.iter().map(|counterexample| Saved {
+pub(crate) fn of(run: &Run) -> Vec<Saved> {
+    let saved = run.counterexamples.iter().map(|counterexample| Saved {
         counterexample: counterexample.clone(),
-        explanation: explanations.get(&counterexample.property).cloned(),
+        explanation: run.explanations.get(&counterexample.property).cloned(),
     });
     saved.collect()
 }
 
-/// Saves counterexamples, and returns their file names. `outcome` records the first name for each property, and later
-/// ones get a number.
-pub(crate) fn save_all(out: Out<'_>, outcome: &mut Outcome, all: &[Saved]) -> Result<Vec<String>> {
+/// Saves counterexamples, and returns their file names. `run` records the first name for each property, and later ones
+/// get a number.
+pub(crate) fn save_all(out: Out<'_>, run: &mut Run, all: &[Saved]) -> Result<Vec<String>> {
     let mut names = Vec::new();
     for (index, saved) in all.iter().enumerate() {
         let found = &saved.counterexample;
@@ -194,7 +194,7 @@ pub(crate) fn save_all(out: Out<'_>, outcome: &mut Outcome, all: &[Saved]) -> Re
             .iter()
             .filter(|it| it.counterexample.property == found.property);
         let name = out.write(saved.clone(), earlier.count())?;
-        let mut properties = outcome.run.properties.iter_mut();
+        let mut properties = run.properties.iter_mut();
         let property = properties.find(|property| property.name == found.property);
         if let Some(reference) = property.and_then(|property| property.counterexample.as_mut()) {
             reference.file.get_or_insert_with(|| name.clone());

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use concord_checker::engine::{Judgement, Report, Run};
 use concord_search::readable::{MAX_COLUMNS, wrap_list};
 
-use super::Finished;
 use super::table::verdict;
 use crate::console::Style;
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
@@ -121,13 +120,11 @@ pub(crate) fn abandoned(report: &Report) -> String {
 }
 
 /// Returns a line for each distinct caveat, with the names of the models that have it.
-pub(crate) fn caveats<'a>(
-    models: impl Iterator<Item = (&'a str, Option<&'static str>)>,
-) -> Vec<String> {
+pub(crate) fn caveats(runs: &[Run]) -> Vec<String> {
     let mut names = BTreeMap::<_, BTreeSet<_>>::new();
-    for (name, caveat) in models {
-        if let Some(caveat) = caveat {
-            names.entry(caveat).or_default().insert(name);
+    for run in runs {
+        if let Some(caveat) = run.caveat {
+            names.entry(caveat).or_default().insert(run.model.as_str());
         }
     }
     let line = |(caveat, names)| format!("{}: {caveat}", Vec::from_iter(names).join(", "));
@@ -136,15 +133,13 @@ pub(crate) fn caveats<'a>(
 
 /// Returns the lines that qualify the verdict: the caveats of the models, and each omission of a run that has passed
 /// because the user allows it.
-pub(super) fn qualifications(done: &[Finished]) -> impl Iterator<Item = String> {
-    let models = done.iter().map(|it| (&*it.outcome.run.model, it.caveat));
-    let runs = done.iter().map(|it| &it.outcome.run);
-    let passed = runs.filter(|run| run.judgement() == Judgement::Pass);
+pub(super) fn qualifications(done: &[Run]) -> impl Iterator<Item = String> {
+    let passed = done.iter().filter(|run| run.judgement() == Judgement::Pass);
     let allowed = passed.flat_map(|run| {
         let omissions = run.omissions.iter();
         omissions.map(|omission| format!("{}: {omission}", run.name()))
     });
-    caveats(models).into_iter().chain(allowed)
+    caveats(done).into_iter().chain(allowed)
 }
 
 /// Returns the lines that say that `--no-comparisons` was given, if it was, with the runs that it has skipped.

@@ -11,14 +11,13 @@ use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
 
 /// Returns the word for a run's verdict, and its colour.
 pub fn verdict(run: &Run) -> (&'static str, Style) {
-    let is_violated = |property: &PropertyVerdict| property.verdict == Verdict::Violated;
     match (run.judgement(), run.is_correct()) {
-        (Judgement::Pass, true) if run.is_by(Strategy::Induction) => ("proved", GREEN),
-        (Judgement::Pass, true) if run.is_by(Strategy::Pairs) => ("verified", GREEN),
-        (Judgement::Pass, true) if run.is_by(Strategy::Simulation) => ("sampled", GREEN),
+        (Judgement::Pass, true) if run.strategy == Strategy::Induction => ("proved", GREEN),
+        (Judgement::Pass, true) if run.strategy == Strategy::Pairs => ("verified", GREEN),
+        (Judgement::Pass, true) if run.strategy == Strategy::Simulation => ("sampled", GREEN),
         (Judgement::Pass, true) => ("holds", GREEN),
         (Judgement::Pass, false) => ("caught", GREEN),
-        (Judgement::Fail, true) if run.properties.iter().any(is_violated) => ("VIOLATED", RED),
+        (Judgement::Fail, true) if run.has(Verdict::Violated) => ("VIOLATED", RED),
         (Judgement::Fail, true) => ("FAILED", RED),
         (Judgement::Fail, false) => ("ESCAPED", RED),
         (Judgement::Inconclusive, _) => ("inconclusive", YELLOW),

@@ -2,14 +2,12 @@
 //!
 //! A bound rules out only what the model reaches without it. A second search, in which no bound is lowered, decides that.
 
-use std::cell::RefCell;
 use std::time::Instant;
 
-use concord_checker::engine::Run;
+use concord_checker::engine::{Backend, Run};
 use concord_checker::registry::{Budget, Subject};
-use concord_search::assurance::Assurance;
-use concord_search::diagnostics::Diagnosis;
-use concord_search::limits::{Limits, Observer, Progress, Stop};
+use concord_search::error::SearchError;
+use concord_search::limits::{Limits, Stop};
 use concord_search::omission::Omission;
 
 use crate::options::BoundChange;
@@ -37,11 +35,11 @@ pub(super) fn apply(
     changes: &[BoundChange],
     budget: Budget,
     limits: &Limits,
-) -> Vec<String> {
+) -> Result<Vec<String>, SearchError> {
     let mut unmet = run.omissions.clone();
     unmet.retain(|it| !it.is_allowed && !NEVER_WAIVED.contains(&it.name.as_str()));
     if unmet.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
     let defaults = model.bounds(budget);
     let is_lowered = |change: &&BoundChange| {
@@ -50,94 +48,66 @@ pub(super) fn apply(
     };
     let (lowered, others): (Vec<_>, Vec<_>) = changes.iter().partition(is_lowered);
     if lowered.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
     // A raised bound must not hide behind a lowered one, so the second search keeps it.
     for change in others {
         // Not every selected model has every bound.
         let _ = model.set_bound(&change.name, change.to);
     }
-    let baseline = Baseline::search(&*model, &unmet, budget, limits);
+    // The verdicts of that search are not reported, so it needs neither an audit nor a hint.
+    model.defer_audits();
+    let baseline = search(&*model, &unmet, budget, limits)?;
     let mut waived = Vec::new();
-    for omission in unmet.iter().filter(|it| !baseline.has(it)) {
+    for omission in unmet.iter().filter(|it| !has(&baseline, it)) {
         run.excuse(omission);
-        if !baseline.is_undecided(omission) && !waived.contains(&omission.name) {
+        if !is_undecided(&baseline, omission) && !waived.contains(&omission.name) {
             waived.push(omission.name.clone());
         }
     }
     run.omissions.retain(|it| !waived.contains(&it.name));
-    let states = counted(baseline.run.states, "state");
+    let states = counted(baseline.states, "state");
     for omission in &mut run.omissions {
-        if unmet.contains(omission) && baseline.is_undecided(omission) {
+        if unmet.contains(omission) && is_undecided(&baseline, omission) {
             omission.message += &format!(" ({states} without the lowered bounds lack it too)");
         }
     }
-    waived
+    Ok(waived)
 }
 
-/// The result of a search in which no bound is lowered.
-struct Baseline {
-    run: Run,
-    stop: Option<Stop>,
-    /// The names of the omissions that the search has not decided, or `None` if it has failed.
-    pending: Option<Vec<String>>,
-}
-
-impl Baseline {
-    /// Searches a model until it has decided these omissions, or reaches a limit.
-    fn search(model: &dyn Subject, unmet: &[Omission], budget: Budget, limits: &Limits) -> Self {
-        let started = Instant::now();
-        let round = |states| {
-            let limits = Limits {
-                max_states: Some(states),
-                timeout: limits
-                    .timeout
-                    .map(|it| it.saturating_sub(started.elapsed())),
-                ..limits.clone()
-            };
-            let observer = Unreported::default();
-            let outcome = model.check(None, budget, &limits, &observer);
-            Baseline {
-                run: outcome.run,
-                stop: outcome.stop,
-                pending: observer.pending.take(),
-            }
+/// Searches a model until it has decided these omissions, or reaches a limit.
+fn search(
+    model: &dyn Subject,
+    unmet: &[Omission],
+    budget: Budget,
+    limits: &Limits,
+) -> Result<Run, SearchError> {
+    let started = Instant::now();
+    let round = |states| {
+        let limits = Limits {
+            max_states: Some(states),
+            timeout: limits
+                .timeout
+                .map(|it| it.saturating_sub(started.elapsed())),
+            ..limits.clone()
         };
-        let mut baseline = round(ROUNDS[0]);
-        for states in &ROUNDS[1..] {
-            let is_open = unmet.iter().any(|it| baseline.is_undecided(it));
-            if baseline.stop == Some(Stop::States) && is_open {
-                baseline = round(*states);
-            }
+        model.search(None, budget, &limits, &Backend::Memory, &())
+    };
+    let mut run = round(ROUNDS[0])?;
+    for states in &ROUNDS[1..] {
+        let is_open = unmet.iter().any(|it| is_undecided(&run, it));
+        if run.stop == Some(Stop::States) && is_open {
+            run = round(*states)?;
         }
-        baseline
     }
-
-    fn has(&self, omission: &Omission) -> bool {
-        let mut omissions = self.run.omissions.iter();
-        omissions.any(|it| it.name == omission.name)
-    }
-
-    fn is_undecided(&self, omission: &Omission) -> bool {
-        let pending = self.pending.as_ref();
-        !self.has(omission) && pending.is_none_or(|names| names.contains(&omission.name))
-    }
+    Ok(run)
 }
 
-/// The observer of a search whose verdicts are not reported, so that it needs neither an audit nor a hint.
-#[derive(Default)]
-struct Unreported {
-    pending: RefCell<Option<Vec<String>>>,
+fn has(run: &Run, omission: &Omission) -> bool {
+    run.omissions.iter().any(|it| it.name == omission.name)
 }
 
-impl Observer for Unreported {
-    fn progress(&self, _: &Progress) {}
-
-    fn finished(&self, assurance: &Assurance) {
-        self.pending.replace(Some(assurance.pending.clone()));
-    }
-
-    fn defer(&self, _: Diagnosis) -> Option<Diagnosis> {
-        None
-    }
+/// Returns whether a search has failed, or has ended too early to know if it has this omission.
+fn is_undecided(run: &Run, omission: &Omission) -> bool {
+    !has(run, omission) && (run.assurance.is_none() || run.pending.contains(&omission.name))
 }

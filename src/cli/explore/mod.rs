@@ -9,12 +9,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_checker::engine::{Judgement, OpenCheck, Run};
-use concord_search::assurance::Assurance;
+use concord_checker::engine::{Backend, Judgement, OpenCheck, Run};
 use concord_search::counterexample::format::CORRECT;
 use concord_search::counterexample::walk::walk;
-use concord_search::diagnostics::Diagnosis;
-use concord_search::limits::{Limits, Notice, Observer, Progress};
+use concord_search::limits::{Limits, Observer, Progress};
 use concord_search::model::{Kind, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -98,10 +96,6 @@ struct PartialResults {
     /// The name of the variant that is being checked.
     variant: &'static str,
     states: usize,
-    /// The assurance of the search of `variant`, once it has finished.
-    assurance: Option<Assurance>,
-    /// The audit that this search needs before its verdicts are shown.
-    diagnosis: Diagnosis,
 }
 
 /// The results after all checks have finished.
@@ -111,7 +105,7 @@ struct Checked {
     /// The run of the variant named on the command line. Of several models, that of the first one that does not pass.
     run: Option<Run>,
     /// The reports of the audits, and hints.
-    notices: Vec<Notice>,
+    notes: Vec<String>,
 }
 
 /// The body of `POST /walk`.
@@ -134,6 +128,8 @@ impl Explore {
         for model in &mut models {
             let faults = model.subject.faults().iter().map(|fault| Some(fault.name));
             model.variants = [None].into_iter().chain(faults).collect();
+            // A failed audit must end the command, whereas the page shows any other error.
+            model.subject.defer_audits();
         }
         // The timeout applies to each variant, so the runs share none.
         let settings = OpenCheck {
@@ -171,8 +167,8 @@ impl Explore {
                     )
                 }
             };
-            let notices = &explorer.checked.get_or_init(|| checked).notices;
-            notices.iter().for_each(|notice| console.note(notice));
+            let notes = &explorer.checked.get_or_init(|| checked).notes;
+            notes.iter().for_each(|note| console.note(note));
             result.map(|()| exit::HOLDS)
         })
     }
@@ -190,7 +186,7 @@ impl Explore {
             page::fragment(explorer.program, views, mode)
         };
         let mut run: Option<Run> = None;
-        let mut notices = Vec::new();
+        let mut notes = Vec::new();
         let limits = Limits {
             threads: cores(),
             timeout: self.timeout.or(Some(DEFAULT_TIMEOUT)),
@@ -209,47 +205,35 @@ impl Explore {
                 finished,
                 variant: variant.unwrap_or("the correct model"),
                 states: 0,
-                ..PartialResults::default()
             };
-            let check = || {
-                selected
-                    .subject
-                    .check(variant, self.budget.budget(), &limits, explorer)
-            };
+            let budget = self.budget.budget();
+            let subject = &selected.subject;
+            let check = || subject.search(variant, budget, &limits, &Backend::Memory, explorer);
             // A variant whose check panics gets no verdict. `concord check` reports the panic.
-            let Ok(outcome) = catch_unwind(AssertUnwindSafe(check)) else {
+            let Ok(result) = catch_unwind(AssertUnwindSafe(check)) else {
                 continue;
             };
-            let diagnosis = std::mem::take(&mut explorer.partial().diagnosis);
-            notices.extend(diagnosis.audit(&limits)?);
-            notices.extend(diagnosis.growth());
+            let mut checked = result?;
+            let diagnosis = checked.deferred.take().unwrap_or_default();
+            notes.extend(diagnosis.audit(&limits)?.into_iter().map(|it| it.text));
+            notes.extend(diagnosis.growth().map(|hint| format!("hint: {hint}")));
             if variant == requested
                 && run
                     .as_ref()
                     .is_none_or(|run| run.judgement() == Judgement::Pass)
             {
-                run = Some(outcome.run.clone());
+                run = Some(checked.clone());
             }
-            let assurance = explorer.partial().assurance.take();
-            views[index].add(variant, outcome, assurance.as_ref());
+            views[index].add(checked);
         }
         let page = render(&views, false);
-        Ok(Checked { page, run, notices })
+        Ok(Checked { page, run, notes })
     }
 }
 
 impl Observer for Explorer<'_> {
     fn progress(&self, progress: &Progress) {
         self.partial().states = progress.states;
-    }
-
-    fn finished(&self, assurance: &Assurance) {
-        self.partial().assurance = Some(assurance.clone());
-    }
-
-    fn defer(&self, diagnosis: Diagnosis) -> Option<Diagnosis> {
-        self.partial().diagnosis = diagnosis;
-        None
     }
 }
 
@@ -347,13 +331,15 @@ impl Explorer<'_> {
             let is_found = matches!(property.verdict, Verdict::Violated | Verdict::Reached);
             json!([expectation, property.name, is_found.then_some("")])
         });
+        let error = run.error.as_ref();
+        let validity = error.map(|why| json!(["Always", format!("validity ({why})"), ""]));
         let status = json!({
             "done": true,
             "model": run.name(),
             "state_count": run.transitions + 1,
             "unique_state_count": run.states,
             "max_depth": run.depth + 1,
-            "properties": properties.collect::<Vec<_>>(),
+            "properties": Vec::from_iter(properties.chain(validity)),
             "recent_path": null,
         });
         status.to_string()

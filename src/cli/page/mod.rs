@@ -12,19 +12,15 @@ mod paths;
 mod timeline;
 mod views;
 
-use std::collections::BTreeMap;
-
-use concord_checker::engine::{Judgement, Outcome};
-use concord_search::assurance::Assurance;
-use concord_search::counterexample::explanation::Explanation;
-use concord_search::counterexample::format::Counterexample;
+use concord_checker::engine::{Judgement, Run};
+use concord_search::counterexample::format::{CORRECT, Counterexample};
 use concord_search::counterexample::sequence::Sequence;
 use concord_search::readable::visible_lines;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use crate::check::saved;
 use crate::registry::Selected;
-use crate::text::caveats;
+use crate::text;
 
 pub(crate) use histories::{HistoryView, histories};
 pub(crate) use logs::logs;
@@ -61,29 +57,18 @@ pub(crate) struct ModelView<'a> {
     runs: Vec<Run>,
 }
 
-/// The run of a variant, or of the correct model.
-pub(crate) struct Run {
-    variant: Option<&'static str>,
-    outcome: Outcome,
-    /// The restrictions and warnings that qualify the verdict.
-    caveats: Vec<String>,
-    /// The explanation of each counterexample, by property name.
-    explanations: BTreeMap<String, Explanation>,
+fn has_passed(run: &Run) -> bool {
+    run.judgement() == Judgement::Pass
 }
 
-impl Run {
-    fn has_passed(&self) -> bool {
-        self.outcome.run.judgement() == Judgement::Pass
-    }
+/// Renders the restrictions and warnings that qualify a run's verdict.
+fn caveats(run: &Run) -> Markup {
+    html! { @for line in text::caveats(run) { div .quiet { (line) } } }
+}
 
-    fn caveats(&self) -> Markup {
-        html! { @for line in &self.caveats { div .quiet { (line) } } }
-    }
-
-    fn shortest(&self) -> Option<&Counterexample> {
-        let found = self.outcome.counterexamples.iter();
-        found.min_by_key(|found| found.steps.len())
-    }
+fn shortest(run: &Run) -> Option<&Counterexample> {
+    let found = run.counterexamples.iter();
+    found.min_by_key(|found| found.steps.len())
 }
 
 impl<'a> ModelView<'a> {
@@ -102,41 +87,35 @@ impl<'a> ModelView<'a> {
         std::ptr::eq(self.selected, selected)
     }
 
-    pub(crate) fn add(
-        &mut self,
-        variant: Option<&'static str>,
-        outcome: Outcome,
-        assurance: Option<&Assurance>,
-    ) {
-        self.runs.push(Run {
-            variant,
-            caveats: caveats(&outcome.run, assurance),
-            explanations: saved::explain(&*self.selected.subject, &outcome),
-            outcome,
-        });
+    pub(crate) fn add(&mut self, mut run: Run) {
+        saved::explain(&*self.selected.subject, &mut run);
+        self.runs.push(run);
         let order = &self.selected.variants;
-        self.runs
-            .sort_by_key(|run| order.iter().position(|it| *it == run.variant));
+        self.runs.sort_by_key(|run| {
+            order
+                .iter()
+                .position(|it| it.unwrap_or(CORRECT) == run.variant)
+        });
     }
 
-    fn run(&self, variant: Option<&str>) -> Option<&Run> {
+    fn run(&self, variant: &str) -> Option<&Run> {
         self.runs.iter().find(|run| run.variant == variant)
     }
 
     fn correct(&self) -> Option<&Run> {
-        self.run(None)
+        self.run(CORRECT)
     }
 
     /// Returns the first run that failed, else the first that is inconclusive.
     fn worst(&self) -> Option<&Run> {
-        let runs = self.runs.iter().filter(|run| !run.has_passed());
-        runs.min_by_key(|run| run.outcome.run.judgement() != Judgement::Fail)
+        let runs = self.runs.iter().filter(|run| !has_passed(run));
+        runs.min_by_key(|run| run.judgement() != Judgement::Fail)
     }
 
     /// Renders the defect of a run's variant, so that its counterexample is not mistaken for one of the correct model.
     fn defect(&self, run: &Run) -> Markup {
         let mut variants = self.selected.subject.faults().iter();
-        let variant = variants.find(|variant| Some(variant.name) == run.variant);
+        let variant = variants.find(|variant| variant.name == run.variant);
         html! {
             @if let Some(variant) = variant {
                 p .quiet { "Defect in this variant: " (variant.statement) }

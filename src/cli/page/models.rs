@@ -1,14 +1,14 @@
 //! Renders the HTML page's navigation, and its sections for each model and counterexample.
 
-use concord_checker::engine::{PropertyVerdict, Strategy};
+use concord_checker::engine::{PropertyVerdict, Run, Strategy};
 use concord_checker::registry::{Origin, Property, Status, Variant};
-use concord_search::counterexample::format::{CORRECT, Counterexample};
+use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Verdict;
 use maud::{Markup, html};
 
 use super::overview::overview;
 use super::paths::{counterexample, title};
-use super::{Mode, ModelView, Run};
+use super::{Mode, ModelView, caveats, has_passed, shortest};
 use crate::check::verdict;
 use crate::text::{bounds, counted, grouped};
 
@@ -28,7 +28,7 @@ pub(super) fn models(program: &str, models: &[ModelView<'_>], mode: Mode<'_>) ->
             @for model in models {
                 (model_section(model))
                 @for run in &model.runs {
-                    @for found in &run.outcome.counterexamples {
+                    @for found in &run.counterexamples {
                         section .view id=(id_of(found)) {
                             h2 { (title(found)) }
                             (model.defect(run))
@@ -69,7 +69,7 @@ fn model_links(model: &ModelView<'_>) -> Markup {
     let name = model.selected.subject.name();
     let properties = |run: &Run| {
         html! {
-            @for found in &run.outcome.counterexamples {
+            @for found in &run.counterexamples {
                 li { a href={ "#" (id_of(found)) } { (found.property) } }
             }
         }
@@ -78,7 +78,7 @@ fn model_links(model: &ModelView<'_>) -> Markup {
         li {
             a href={ "#" (id(name)) } { (name) } " " (summary(model))
             ul {
-                @if let Some(run) = model.correct().filter(|run| run.shortest().is_some()) {
+                @if let Some(run) = model.correct().filter(|run| shortest(run).is_some()) {
                     li .group { span { "Violations" } ul { (properties(run)) } }
                 }
                 @for (title, variants) in groups(model) {
@@ -86,15 +86,15 @@ fn model_links(model: &ModelView<'_>) -> Markup {
                         span { (title) " (" (variants.len()) ")" }
                         ul {
                             @for variant in variants {
-                                @let run = model.run(Some(variant.name));
+                                @let run = model.run(variant.name);
                                 li {
-                                    @if let Some(run) = run && let Some(found) = run.shortest() {
+                                    @if let Some(run) = run && let Some(found) = shortest(run) {
                                         a href={ "#" (id_of(found)) } title=(variant.statement) { (variant.name) }
                                         ul { (properties(run)) }
                                     } @else {
                                         span .quiet { (variant.name) }
                                     }
-                                    @if let Some(run) = run.filter(|run| !run.has_passed()) { " " (mark(run)) }
+                                    @if let Some(run) = run.filter(|run| !has_passed(run)) { " " (mark(run)) }
                                 }
                             }
                         }
@@ -103,10 +103,6 @@ fn model_links(model: &ModelView<'_>) -> Markup {
             }
         }
     }
-}
-
-fn name(run: &Run) -> &str {
-    run.variant.unwrap_or(CORRECT)
 }
 
 /// Encodes a name as an element id that needs no escaping in a URL.
@@ -135,7 +131,7 @@ pub(super) fn summary(model: &ModelView<'_>) -> Markup {
 
 /// Renders the verdict of a run with a symbol, so that it does not rely on colour.
 pub(super) fn mark(run: &Run) -> Markup {
-    match verdict(&run.outcome.run).0 {
+    match verdict(run).0 {
         word @ ("holds" | "verified" | "proved" | "caught") => html! { span .good { "✓ " (word) } },
         word @ "inconclusive" => html! { span .open { "? " (word) } },
         word => html! { span .bad { "✗ " (word.to_lowercase()) } },
@@ -150,14 +146,13 @@ fn model_section(model: &ModelView<'_>) -> Markup {
             h2 { (subject.name()) }
             (model.caveat())
             @if let Some(run) = model.correct() {
-                @let found = &run.outcome.run;
                 p {
-                    (mark(run)) ": " (counted(found.states, "state")) ", "
-                    (grouped(found.transitions)) " transitions, depth " (found.depth)
+                    (mark(run)) ": " (counted(run.states, "state")) ", "
+                    (grouped(run.transitions)) " transitions, depth " (run.depth)
                 }
-                (run.caveats())
+                (caveats(run))
                 h3 { "Bounds" }
-                p { (bounds(&found.bounds, "", usize::MAX)) }
+                p { (bounds(&run.bounds, "", usize::MAX)) }
             }
             (property_table(model))
             @if !groups.is_empty() {
@@ -168,7 +163,7 @@ fn model_section(model: &ModelView<'_>) -> Markup {
                     @for (title, variants) in groups {
                         tbody {
                             tr { th .group colspan="4" scope="rowgroup" { (title) } }
-                            @for variant in variants { (variant_row(variant, model.run(Some(variant.name)))) }
+                            @for variant in variants { (variant_row(variant, model.run(variant.name))) }
                         }
                     }
                 } }
@@ -191,7 +186,7 @@ pub(super) fn property_table(model: &ModelView<'_>) -> Markup {
 fn property_row(model: &ModelView<'_>, property: &Property) -> Markup {
     let correct = model.correct();
     let of = |run: &'_ Run| -> Option<PropertyVerdict> {
-        let mut properties = run.outcome.run.properties.iter();
+        let mut properties = run.properties.iter();
         properties
             .find(|found| found.name == property.name)
             .cloned()
@@ -213,10 +208,10 @@ fn property_row(model: &ModelView<'_>, property: &Property) -> Markup {
             td {
                 @if let Some((run, found)) = correct.zip(found) {
                     (verdict_mark(run, found.verdict))
-                    @if found.verdict == Verdict::Violated { (link(run, property.name, name(run))) }
+                    @if found.verdict == Verdict::Violated { (link(run, property.name, &run.variant)) }
                 } @else if correct.is_some() { span .quiet { "only in variants" } }
             }
-            td { @for run in catches { (link(run, property.name, name(run))) } }
+            td { @for run in catches { (link(run, property.name, &run.variant)) } }
         }
     }
 }
@@ -224,7 +219,7 @@ fn property_row(model: &ModelView<'_>, property: &Property) -> Markup {
 /// Renders the verdict on one property of a run.
 pub(super) fn verdict_mark(run: &Run, verdict: Verdict) -> Markup {
     let (class, text) = match verdict {
-        Verdict::Holds if run.outcome.run.is_by(Strategy::Pairs) => ("good", "✓ verified"),
+        Verdict::Holds if run.strategy == Strategy::Pairs => ("good", "✓ verified"),
         Verdict::Holds => ("good", "✓ holds"),
         Verdict::Reached => ("good", "✓ reached"),
         Verdict::Violated => ("bad", "✗ violated"),
@@ -236,7 +231,7 @@ pub(super) fn verdict_mark(run: &Run, verdict: Verdict) -> Markup {
 
 /// Renders `text` as a link to the run's counterexample for `property`, if there is one.
 fn link(run: &Run, property: &str, text: &str) -> Markup {
-    let mut found = run.outcome.counterexamples.iter();
+    let mut found = run.counterexamples.iter();
     let found = found.find(|found| found.property == property);
     html! {
         div {
@@ -249,7 +244,7 @@ fn link(run: &Run, property: &str, text: &str) -> Markup {
 
 /// Renders the number of transitions of each action kind.
 fn coverage(run: &Run) -> Markup {
-    let actions = &run.outcome.run.actions;
+    let actions = &run.actions;
     let max = actions.values().copied().max().unwrap_or(0).max(1);
     html! {
         @if !actions.is_empty() {

@@ -1,12 +1,13 @@
 //! Renders the HTML page's overview: the verdicts on all models and the first counterexample.
 
-use concord_checker::engine::Judgement;
+use concord_checker::engine::{Judgement, Run};
 use concord_search::counterexample::format::Counterexample;
+use concord_search::model::Verdict;
 use maud::{Markup, html};
 
 use super::models::{id, id_of, mark, property_table, summary, verdict_mark};
 use super::paths::{counterexample, title};
-use super::{Mode, ModelView, Run};
+use super::{Mode, ModelView, caveats, has_passed, shortest};
 use crate::text::{counted, grouped};
 
 pub(super) fn overview(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
@@ -24,9 +25,10 @@ pub(super) fn overview(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
             }
             @if let [model] = models && let Some(run) = model.correct() {
                 ul .chips aria-label="Properties" {
-                    @for property in &run.outcome.run.properties {
+                    @for property in &run.properties {
                         li { (property.name) " " (verdict_mark(run, property.verdict)) }
                     }
+                    @if let Some(why) = &run.error { li { "validity (" (why) ") " (verdict_mark(run, Verdict::Violated)) } }
                 }
             }
             @if let Some((model, run, found)) = first_counterexample(models, mode) {
@@ -49,7 +51,7 @@ fn headline(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
         .sum();
     let runs = Vec::from_iter(models.iter().flat_map(|model| &model.runs));
     let count = |judgement| {
-        let judgements = runs.iter().map(|run| run.outcome.run.judgement());
+        let judgements = runs.iter().map(|run| run.judgement());
         judgements.filter(|it| *it == judgement).count()
     };
     let (passed, failed) = (count(Judgement::Pass), count(Judgement::Fail));
@@ -72,21 +74,21 @@ fn headline(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
 fn model_row(model: &ModelView<'_>, mode: Mode<'_>) -> Markup {
     let name = model.selected.subject.name();
     let variants = model.selected.variants.iter().flatten().count();
-    let runs = model.runs.iter().filter(|run| run.variant.is_some());
-    let caught = runs.filter(|run| run.outcome.run.judgement() == Judgement::Pass);
+    let runs = model.runs.iter().filter(|run| !run.is_correct());
+    let caught = runs.filter(|run| has_passed(run));
     html! {
         tr {
             th scope="row" { a href={ "#" (id(name)) } { (name) } }
             td {
-                @if let Some(run) = model.correct() { (mark(run)) (run.caveats()) }
+                @if let Some(run) = model.correct() { (mark(run)) (caveats(run)) }
                 @else if mode.is_running { span .quiet { "pending" } }
                 @else { span .quiet { "not checked" } }
                 (model.caveat())
             }
-            td .number { @if let Some(run) = model.correct() { (grouped(run.outcome.run.states as u64)) } }
+            td .number { @if let Some(run) = model.correct() { (grouped(run.states as u64)) } }
             td {
                 @if variants > 0 { (caught.count()) " of " (variants) } @else { span .quiet { "no variants" } }
-                @if model.worst().is_some_and(|run| run.variant.is_some()) { " " (summary(model)) }
+                @if model.worst().is_some_and(|run| !run.is_correct()) { " " (summary(model)) }
             }
         }
     }
@@ -100,6 +102,6 @@ fn first_counterexample<'a>(
     let runs = models
         .iter()
         .flat_map(|model| model.runs.iter().map(move |run| (model, run)));
-    let found = runs.filter_map(|(model, run)| Some((model, run, run.shortest()?)));
-    found.min_by_key(|(_, run, _)| (run.variant != mode.variant, run.variant.is_some()))
+    let found = runs.filter_map(|(model, run)| Some((model, run, shortest(run)?)));
+    found.min_by_key(|(_, run, _)| (Some(&*run.variant) != mode.variant, !run.is_correct()))
 }

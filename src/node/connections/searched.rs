@@ -1,7 +1,7 @@
 //! Keeps the connections of a search among the history variables of the cluster model. Each move is a tick.
 
-use concord_checker::cluster::extension::ProtocolExtension as _;
 use concord_checker::cluster::{self, Cause, Protocol as _, Seen, State};
+use concord_checker::extension::ProtocolExtension as _;
 use serde::Serialize;
 
 use super::{Conditions, Move, Streams};

@@ -22,6 +22,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 pub use crate::audit::Audit;
+use concord_checker::extension::CheckExtension as _;
 use concord_checker::registry::{Named, model, with_former_network};
 use concord_search::limits::Limits;
 

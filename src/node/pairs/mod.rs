@@ -21,6 +21,7 @@ use std::time::{Duration, Instant};
 
 use concord_checker::Check;
 use concord_checker::cluster::ClusterBounds;
+use concord_checker::extension::CheckExtension as _;
 use concord_search::limits::Limits;
 use concord_search::model::{Bounds, Checkable as _};
 use concord_search::omission::Omission;

@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use concord_checker::cluster::extension::ProtocolExtension as _;
 use concord_checker::cluster::{
     self, ClusterBounds, Effect, Links, Protocol as _, call_of, letter,
 };
+use concord_checker::extension::ProtocolExtension as _;
 use fixedbitset::FixedBitSet;
 use foldhash::HashMap;
 use foldhash::fast::RandomState;

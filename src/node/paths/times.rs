@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use concord_checker::cluster::extension::ProtocolExtension as _;
 use concord_checker::cluster::{Action, ActionOf};
+use concord_checker::extension::ProtocolExtension as _;
 
 use super::{State, ended_timers};
 use crate::Model;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use concord_checker::Check;
 use concord_checker::cluster::{ActionOf, ClientProgram, Cluster, ClusterBounds, Order, Timers};
+use concord_checker::extension::CheckExtension as _;
 use concord_search::model::{Bounds, Checkable, Kind, set_bound};
 use concord_search::restriction::Restriction;
 

@@ -92,6 +92,8 @@ fn marker<M: Model>(name: &'static str) -> stateright::Property<M> {
 
 /// Returns the [`safety`] properties of a model that `Check::new` refuses, because a plain check would lose its
 /// liveness, bounds and restrictions. Stateright's own checkers accept it.
+///
+/// The compiler cannot refuse it: `Check::new` takes any [`Model`], and a generic function cannot ask for a further trait.
 pub fn withheld<M: Model>(claims: &[Claim<M>]) -> Vec<stateright::Property<M>> {
     let mut properties = safety(claims);
     properties.insert(0, marker(NEEDS_OWN_CHECK));

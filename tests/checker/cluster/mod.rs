@@ -807,10 +807,10 @@ fn properties_can_read_state_fields_directly() {
     let model = Cluster::new(Register::CORRECT, bounds(&[2], faults), reached);
     let named = registry::model("toy/register", Check::declared(model));
     let outcome = named.check(None, Budget::Quick, &Limits::default(), &());
-    for property in &outcome.run.properties {
+    for property in &outcome.properties {
         assert_eq!(property.verdict, Verdict::Reached, "{}", property.name);
     }
-    assert_eq!(outcome.run.properties.len(), 5);
+    assert_eq!(outcome.properties.len(), 5);
 }
 
 #[test]

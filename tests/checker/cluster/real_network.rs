@@ -378,9 +378,7 @@ fn symmetry_reduction_renames_cut_links() {
             Budget::Quick,
         )
         .unwrap();
-    let reduced = named
-        .check(None, Budget::Quick, &Limits::default(), &())
-        .run;
+    let reduced = named.check(None, Budget::Quick, &Limits::default(), &());
     assert!(
         reduced.complete && reduced.states < check().run().states(),
         "{reduced:?}"

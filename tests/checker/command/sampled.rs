@@ -30,6 +30,7 @@ fn passing_sample_is_never_reported_as_holding() {
         serde_json::from_str(&command(&models, "check --budget full --format json", 0)).unwrap();
     let run = &report["runs"][0];
     assert_eq!(run["strategy"], "simulation");
+    assert_eq!(run["comparison"], "none");
     assert_eq!(run["sampled"]["walks"], 100);
     assert_eq!(run["properties"][0]["verdict"], "unknown");
 }

@@ -8,7 +8,7 @@ use concord_checker::Check;
 use concord_checker::cluster::{
     ActionOf, ClientProgram, Cluster, ClusterBounds, Outbox, Replica, Replicas, State, replicas,
 };
-use concord_checker::engine::{Judgement, Outcome};
+use concord_checker::engine::{Judgement, Run};
 use concord_checker::registry::{Budget, Named, Reduction, Subject as _, model};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::rerun::RerunKind;
@@ -89,7 +89,7 @@ fn register(cluster: Gossip) -> Named {
     model("fixture/model", Check::cluster(cluster))
 }
 
-fn outcome(named: &Named) -> Outcome {
+fn outcome(named: &Named) -> Run {
     named.check(None, Budget::Quick, &threads(1), &())
 }
 
@@ -98,7 +98,7 @@ fn registered_cluster_gives_the_same_report_as_a_direct_check() {
     for (losses, judgement) in [(0, Judgement::Pass), (1, Judgement::Fail)] {
         let direct = run(&gossip(3, &[1, 2], losses), &threads(1));
         let generic = outcome(&register(gossip(3, &[1, 2], losses)));
-        assert_eq!(generic.run.judgement(), judgement);
+        assert_eq!(generic.judgement(), judgement);
         assert_eq!(stable(&generic), stable(&direct));
     }
 }
@@ -227,7 +227,7 @@ fn unfired_action_kind_fails_only_a_declared_model() {
     let new = || Check::cluster(gossip(2, &[MUTE], 0)).safety_only();
     let declared = Check::declared(gossip(2, &[MUTE], 0)).safety_only();
     assert!(new().run().to_string().contains("`deliver` is never taken"));
-    let failures = |check: Check<Gossip>| outcome(&model("mute", check)).run.failures();
+    let failures = |check: Check<Gossip>| outcome(&model("mute", check)).failures();
     assert_eq!(failures(new()), [""; 0]);
     assert_eq!(failures(declared), ["action deliver never fired"]);
 }
@@ -250,7 +250,7 @@ fn bounds_and_symmetry_of_a_clone_leave_the_original_unchanged() {
     assert!(reduce(Reduction::Symmetry).is_err());
     reduce(Reduction::SafetyOnly).unwrap();
     reduce(Reduction::Symmetry).unwrap();
-    assert!(outcome(&changed).run.states < full.run.states);
+    assert!(outcome(&changed).states < full.states);
 
     let found = &full.counterexamples[0];
     assert_eq!(replay(&original, found).kind, RerunKind::Confirmed);

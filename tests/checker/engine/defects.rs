@@ -53,7 +53,7 @@ fn difference<M: Checkable>(model: fn() -> M) -> Option<String> {
         threads: 1,
         ..Limits::default()
     };
-    let run = match catch_unwind(AssertUnwindSafe(|| check(&model(), job, &limits, &()).run)) {
+    let run = match catch_unwind(AssertUnwindSafe(|| check(&model(), job, &limits, &()))) {
         Ok(run) => run,
         Err(panic) => {
             let text = panic.downcast_ref::<String>().cloned();

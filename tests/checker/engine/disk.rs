@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use concord_checker::Check;
-use concord_checker::engine::{Job, Judgement, Outcome};
+use concord_checker::engine::{Job, Judgement, Run};
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
@@ -36,7 +36,7 @@ impl Observer for Notices {
     }
 }
 
-pub(super) fn on_disk(model: &impl Checkable, limits: &Limits, disk: &Disk) -> Outcome {
+pub(super) fn on_disk(model: &impl Checkable, limits: &Limits, disk: &Disk) -> Run {
     check_on_disk(model, JOB, limits, disk, &()).unwrap()
 }
 
@@ -162,7 +162,7 @@ fn full_disk_is_inconclusive_and_resumable() {
         &disk.clone().limit(5_000),
         &notices,
     );
-    assert_eq!(cut.unwrap().run.judgement(), Judgement::Inconclusive);
+    assert_eq!(cut.unwrap().judgement(), Judgement::Inconclusive);
     let whole = check_on_disk(&model, JOB, &threads(2), &disk, &notices).unwrap();
     assert_eq!(stable(&whole), stable(&run(&model, &threads(1))));
     let notices = notices.0.into_inner();

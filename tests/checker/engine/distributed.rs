@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use concord_checker::Check;
-use concord_checker::engine::Outcome;
+use concord_checker::engine::Run;
 use concord_distributed::Process;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
@@ -22,7 +22,7 @@ pub(super) fn outcomes(
     model: &impl Checkable,
     limits: &Limits,
     processes: &[Process],
-) -> Vec<Result<Outcome, SearchError>> {
+) -> Vec<Result<Run, SearchError>> {
     together(processes, |_, process| {
         check_distributed(model, JOB, limits, process, &())
     })
@@ -57,7 +57,7 @@ fn advance(model: &impl Checkable, directory: &Path) -> usize {
         check_distributed(model, JOB, &limits, process, &()).unwrap()
     });
     assert_eq!(outcomes[0].stop, Some(Stop::Time));
-    outcomes[0].run.depth
+    outcomes[0].depth
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn a_spilling_search_resumes_after_every_round() {
     let mut states = Vec::new();
     for _ in 0..8 {
         let outcome = outcomes(&model, &limits, &processes).remove(0).unwrap();
-        states.push(outcome.run.states);
+        states.push(outcome.states);
     }
     assert!(states.is_sorted() && states[0] < states[7], "{states:?}");
     assert_same(&model, &threads(1), &processes);
@@ -126,7 +126,7 @@ fn full_disk_on_one_process_stops_all_and_is_resumable() {
         for outcome in outcomes(&model, &threads(1), &processes) {
             let outcome = outcome.unwrap();
             assert_eq!(outcome.stop, Some(Stop::Memory));
-            assert!(!outcome.run.complete);
+            assert!(!outcome.complete);
         }
         assert_same(&model, &threads(1), &spilling(2, &disk));
     }

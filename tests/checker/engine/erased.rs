@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use concord_checker::Check;
-use concord_checker::engine::{Backend, Judgement, Outcome};
+use concord_checker::engine::{Backend, Judgement, Run};
 use concord_checker::registry::{Budget, Named, Precompiled, Subject as _, model_with};
 use concord_search::disk::Disk;
 use concord_search::model::{Bounds, Checkable, Claim};
@@ -13,7 +13,7 @@ use stateright::Model;
 use super::{stable, threads};
 use crate::fixtures::{gossip, two_phase};
 
-fn outcome(model: &Named) -> Outcome {
+fn outcome(model: &Named) -> Run {
     model.check(None, Budget::Quick, &threads(2), &())
 }
 
@@ -25,7 +25,7 @@ fn agreed<M: Checkable>(check: fn(Budget) -> Check<M>) -> Judgement {
     let disk = Backend::Disk(Disk::temporary().spill_at(100));
     let on_disk = erased.search(None, Budget::Quick, &threads(1), &disk, &());
     assert_eq!(stable(&on_disk.unwrap()), stable(&expected));
-    expected.run.judgement()
+    expected.judgement()
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn erased_search_matches_typed_search() {
 fn precompiled_model_matches_declared_model() {
     let declared = model_with("fixture", |_| Check::declared(gossip::fair()), Vec::new());
     let expected = outcome(&declared);
-    assert_eq!(expected.run.judgement(), Judgement::Pass);
+    assert_eq!(expected.judgement(), Judgement::Pass);
     let erased = || {
         Precompiled::new(
             "fixture",
@@ -134,7 +134,7 @@ fn erased_search_detects_nondeterminism() {
     static CALLS: AtomicU32 = AtomicU32::new(10);
     let check = |_| counting(|_| CALLS.fetch_add(1, Ordering::Relaxed));
     let outcome = outcome(&Named::from(Precompiled::new("fixture", check, Vec::new())));
-    assert_eq!(outcome.run.judgement(), Judgement::Fail);
+    assert_eq!(outcome.judgement(), Judgement::Fail);
     let property = &outcome.counterexamples[0].property;
     assert_eq!(property, "every step can be computed");
 }

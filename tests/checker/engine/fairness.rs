@@ -27,7 +27,7 @@ fn violated(graph: &Graph, states: &[u32], cycle_start: Option<usize>) {
 fn holds(graph: &Graph) {
     let outcome = run(graph, &threads(1));
     assert_eq!(verdict(&outcome, "live"), Verdict::Holds);
-    assert!(outcome.run.complete);
+    assert!(outcome.complete);
     assert_eq!(oracle::distance_to_violation(graph), None);
 }
 

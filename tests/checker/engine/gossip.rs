@@ -13,18 +13,18 @@ use crate::fixtures::gossip::{FAIR, Gossip};
 #[test]
 fn counters_converge_under_fair_gossip() {
     let outcome = run(&FAIR, &threads(2));
-    assert_eq!(outcome.run.states, 25_000);
+    assert_eq!(outcome.states, 25_000);
     assert_eq!(verdict(&outcome, "synced"), Verdict::Holds);
-    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_eq!(outcome.judgement(), Judgement::Pass);
 }
 
 #[test]
 fn gossip_state_space_matches_stateright() {
     let outcome = run(&FAIR, &threads(1));
     let peer = peer(FAIR);
-    assert_eq!(outcome.run.states, peer.states);
-    assert_eq!(outcome.run.transitions as usize + 1, peer.generated);
-    assert_eq!(outcome.run.depth + 1, peer.depth);
+    assert_eq!(outcome.states, peer.states);
+    assert_eq!(outcome.transitions as usize + 1, peer.generated);
+    assert_eq!(outcome.depth + 1, peer.depth);
     assert_eq!(peer.depth, 16);
     assert_eq!(peer.verdicts["own_is_largest"], Verdict::Holds);
     assert_eq!(peer.verdicts["apart"], Verdict::Reached);
@@ -38,7 +38,7 @@ fn counters_can_diverge_under_unfair_gossip() {
         ..FAIR
     };
     let outcome = run_variant(&unfair, &["synced"], &threads(2));
-    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_eq!(outcome.judgement(), Judgement::Pass);
     let found = counterexample(&outcome, "synced");
     // One increment, then gossip that changes nothing, forever.
     assert_eq!((found.steps.len(), found.cycle_start), (2, Some(1)));
@@ -52,7 +52,7 @@ fn one_fairness_constraint_for_all_gossip_is_insufficient() {
         ..FAIR
     };
     let outcome = run_variant(&one, &["synced"], &threads(1));
-    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_eq!(outcome.judgement(), Judgement::Pass);
     assert_reproduces(&one, &outcome);
 }
 

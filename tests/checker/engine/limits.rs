@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use concord_checker::engine::{Job, Judgement, Outcome, Report};
+use concord_checker::engine::{Job, Judgement, Report, Run};
 use concord_search::limits::{Limits, Observer, Progress, Stop};
 use concord_search::model::Verdict;
 
@@ -15,10 +15,10 @@ use super::{check, counterexample, run, threads, verdict};
 
 const ENDLESS: u32 = u32::MAX;
 
-fn assert_cut(outcome: &Outcome, stop: Stop) {
+fn assert_cut(outcome: &Run, stop: Stop) {
     assert_eq!(outcome.stop, Some(stop));
-    assert!(!outcome.run.complete);
-    for property in &outcome.run.properties {
+    assert!(!outcome.complete);
+    for property in &outcome.properties {
         assert!(
             matches!(
                 property.verdict,
@@ -37,10 +37,10 @@ fn truncated_run_is_inconclusive() {
     };
     let outcome = run(&Line::to(ENDLESS), &limits);
     assert_cut(&outcome, Stop::States);
-    assert_eq!((outcome.run.states, outcome.run.transitions), (3, 2));
+    assert_eq!((outcome.states, outcome.transitions), (3, 2));
     assert_eq!(verdict(&outcome, "below_three"), Verdict::Unknown);
-    assert_eq!(outcome.run.judgement(), Judgement::Inconclusive);
-    assert_eq!(Report::new(vec![outcome.run], 0.0).exit_code(), 3);
+    assert_eq!(outcome.judgement(), Judgement::Inconclusive);
+    assert_eq!(Report::new(vec![outcome], 0.0).exit_code(), 3);
 }
 
 #[test]
@@ -53,8 +53,8 @@ fn violation_before_the_limit_stays_a_violation() {
     assert_cut(&outcome, Stop::States);
     assert_eq!(verdict(&outcome, "below_three"), Verdict::Violated);
     assert_eq!(verdict(&outcome, "below_twenty"), Verdict::Unknown);
-    assert_eq!(outcome.run.judgement(), Judgement::Fail);
-    assert_eq!(Report::new(vec![outcome.run], 0.0).exit_code(), 1);
+    assert_eq!(outcome.judgement(), Judgement::Fail);
+    assert_eq!(Report::new(vec![outcome], 0.0).exit_code(), 1);
 }
 
 #[test]
@@ -64,8 +64,8 @@ fn state_limit_equal_to_the_state_count_completes() {
         ..threads(1)
     };
     let outcome = run(&Line::to(2), &limits);
-    assert_eq!((outcome.stop, outcome.run.complete), (None, true));
-    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_eq!((outcome.stop, outcome.complete), (None, true));
+    assert_eq!(outcome.judgement(), Judgement::Pass);
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn memory_limit_ends_a_run() {
     };
     let outcome = run(&Line::to(ENDLESS), &limits);
     assert_cut(&outcome, Stop::Memory);
-    assert!(outcome.run.peak_bytes > 100_000);
+    assert!(outcome.peak_bytes > 100_000);
 }
 
 #[test]

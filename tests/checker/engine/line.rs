@@ -105,7 +105,7 @@ fn each_counterexample_is_shortest() {
         let outcome = run(&Line::to(30), &threads(threads_used));
         let length = |name| counterexample(&outcome, name).steps.len();
         assert_eq!((length("below_three"), length("below_twenty")), (3, 20));
-        assert_eq!(outcome.run.judgement(), Judgement::Fail);
+        assert_eq!(outcome.judgement(), Judgement::Fail);
         assert_reproduces(&Line::to(30), &outcome);
     }
     // Stateright replaces its first counterexample with a later, longer one.
@@ -117,31 +117,31 @@ fn each_counterexample_is_shortest() {
 #[test]
 fn search_of_a_correct_model_continues_after_a_violation() {
     let outcome = run(&Line::to(30), &threads(1));
-    assert_eq!((outcome.run.states, outcome.run.depth), (31, 30));
-    assert!(outcome.run.complete);
+    assert_eq!((outcome.states, outcome.depth), (31, 30));
+    assert!(outcome.complete);
 }
 
 #[test]
 fn variant_ends_with_the_layer_of_the_last_expected_violation() {
     let outcome = run_variant(&Line::to(30), &["below_three"], &threads(1));
-    assert_eq!((outcome.run.states, outcome.run.complete), (4, false));
-    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_eq!((outcome.states, outcome.complete), (4, false));
+    assert_eq!(outcome.judgement(), Judgement::Pass);
     assert_eq!(property(&outcome, "below_twenty").expected, None);
     assert_eq!(verdict(&outcome, "below_twenty"), Verdict::Unknown);
 
     let both = ["below_three", "below_twenty"];
     let outcome = run_variant(&Line::to(30), &both, &threads(1));
-    assert_eq!(outcome.run.states, 21);
-    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_eq!(outcome.states, 21);
+    assert_eq!(outcome.judgement(), Judgement::Pass);
 }
 
 #[test]
 fn variant_without_a_violation_fails_as_not_caught() {
     let outcome = run_variant(&Line::to(2), &["below_three"], &threads(1));
-    assert!(outcome.run.complete);
-    assert_eq!(outcome.run.judgement(), Judgement::Fail);
+    assert!(outcome.complete);
+    assert_eq!(outcome.judgement(), Judgement::Fail);
     assert_eq!(
-        outcome.run.failures(),
+        outcome.failures(),
         ["below_three holds: the variant was not caught"]
     );
 }
@@ -153,13 +153,13 @@ fn truncated_variant_run_is_inconclusive() {
         ..threads(1)
     };
     let outcome = run_variant(&Line::to(30), &["below_three"], &limits);
-    assert_eq!(outcome.run.judgement(), Judgement::Inconclusive);
+    assert_eq!(outcome.judgement(), Judgement::Inconclusive);
 }
 
 #[test]
 fn variant_without_expected_violations_fails() {
     let outcome = run_variant(&Line::to(2), &[], &threads(1));
-    assert_eq!(outcome.run.judgement(), Judgement::Fail);
+    assert_eq!(outcome.judgement(), Judgement::Fail);
 }
 
 #[test]
@@ -169,25 +169,25 @@ fn kind_that_never_fires_fails_a_correct_run_only() {
         has_silent_kind: true,
     };
     let outcome = run(&line, &threads(1));
-    assert_eq!(outcome.run.failures(), ["action down never fired"]);
-    assert_eq!(outcome.run.actions["down"], 0);
+    assert_eq!(outcome.failures(), ["action down never fired"]);
+    assert_eq!(outcome.actions["down"], 0);
     let line = Line { most: 30, ..line };
     let outcome = run_variant(&line, &["below_three"], &threads(1));
-    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_eq!(outcome.judgement(), Judgement::Pass);
 }
 
 #[test]
 fn unreached_sometimes_property_fails_the_run() {
     let outcome = run(&Line::to(1), &threads(1));
     assert_eq!(verdict(&outcome, "two"), Verdict::Unreached);
-    assert_eq!(outcome.run.failures(), ["two is never reached"]);
+    assert_eq!(outcome.failures(), ["two is never reached"]);
 }
 
 #[test]
 fn transition_across_the_boundary_is_not_counted() {
     let outcome = run(&Line::to(2), &threads(1));
-    assert_eq!((outcome.run.states, outcome.run.transitions), (3, 2));
-    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_eq!((outcome.states, outcome.transitions), (3, 2));
+    assert_eq!(outcome.judgement(), Judgement::Pass);
 }
 
 #[test]
@@ -197,5 +197,5 @@ fn model_without_initial_states_has_zero_states() {
         ..super::graph::Graph::eventually(&[], &[])
     };
     let outcome = run(&graph, &threads(1));
-    assert_eq!((outcome.run.states, outcome.run.depth), (0, 0));
+    assert_eq!((outcome.states, outcome.depth), (0, 0));
 }

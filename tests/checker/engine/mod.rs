@@ -29,7 +29,7 @@ mod walks;
 
 use std::collections::BTreeSet;
 
-use concord_checker::engine::{Backend, Job, Outcome, PropertyVerdict, search_unaudited};
+use concord_checker::engine::{Backend, Job, PropertyVerdict, Run, search_unaudited};
 use concord_checker::registry::Subject;
 use concord_distributed::Process;
 use concord_search::counterexample::format::Counterexample;
@@ -41,12 +41,7 @@ use concord_search::limits::{Limits, Observer};
 use concord_search::model::{Checkable, Description, Verdict};
 use serde_json::Value;
 
-fn check<M: Checkable>(
-    model: &M,
-    job: Job<'_>,
-    limits: &Limits,
-    observer: &dyn Observer,
-) -> Outcome {
+fn check<M: Checkable>(model: &M, job: Job<'_>, limits: &Limits, observer: &dyn Observer) -> Run {
     search_unaudited(
         &Description::of(model),
         job,
@@ -63,7 +58,7 @@ fn check_on_disk<M: Checkable>(
     limits: &Limits,
     disk: &Disk,
     observer: &dyn Observer,
-) -> Result<Outcome, SearchError> {
+) -> Result<Run, SearchError> {
     let backend = Backend::Disk(disk.clone());
     search_unaudited(&Description::of(model), job, limits, &backend, observer)
 }
@@ -74,7 +69,7 @@ fn check_distributed<M: Checkable>(
     limits: &Limits,
     process: &Process,
     observer: &dyn Observer,
-) -> Result<Outcome, SearchError> {
+) -> Result<Run, SearchError> {
     let backend = Backend::Distributed(process.clone());
     search_unaudited(&Description::of(model), job, limits, &backend, observer)
 }
@@ -106,7 +101,7 @@ fn violated_by<M: Checkable>(model: &M, actions: &[Value]) -> Result<Vec<&'stati
 }
 
 /// Checks `model`, expecting all its properties to hold.
-fn run<M: Checkable>(model: &M, limits: &Limits) -> Outcome {
+fn run<M: Checkable>(model: &M, limits: &Limits) -> Run {
     let job = Job {
         model: "fixture/model",
         variant: None,
@@ -115,7 +110,7 @@ fn run<M: Checkable>(model: &M, limits: &Limits) -> Outcome {
 }
 
 /// Checks `model` as a variant that must violate `violates`.
-fn run_variant<M: Checkable>(model: &M, violates: &[&str], limits: &Limits) -> Outcome {
+fn run_variant<M: Checkable>(model: &M, violates: &[&str], limits: &Limits) -> Run {
     let job = Job {
         model: "fixture/model",
         variant: Some(("broken", violates)),
@@ -130,22 +125,22 @@ fn threads(threads: usize) -> Limits {
     }
 }
 
-fn property<'a>(outcome: &'a Outcome, name: &str) -> &'a PropertyVerdict {
-    let mut properties = outcome.run.properties.iter();
+fn property<'a>(outcome: &'a Run, name: &str) -> &'a PropertyVerdict {
+    let mut properties = outcome.properties.iter();
     properties.find(|property| property.name == name).unwrap()
 }
 
-fn verdict(outcome: &Outcome, name: &str) -> Verdict {
+fn verdict(outcome: &Run, name: &str) -> Verdict {
     property(outcome, name).verdict
 }
 
-fn counterexample<'a>(outcome: &'a Outcome, name: &str) -> &'a Counterexample {
+fn counterexample<'a>(outcome: &'a Run, name: &str) -> &'a Counterexample {
     let mut counterexamples = outcome.counterexamples.iter();
     counterexamples.find(|c| c.property == name).unwrap()
 }
 
 /// Asserts that every counterexample in `outcome` replays on `model`.
-fn assert_reproduces<M: Checkable>(model: &M, outcome: &Outcome) {
+fn assert_reproduces<M: Checkable>(model: &M, outcome: &Run) {
     for counterexample in &outcome.counterexamples {
         assert_eq!(rerun(model, counterexample).kind, RerunKind::Confirmed);
     }
@@ -166,8 +161,11 @@ fn assert_same_for_any_threads<M: Checkable>(model: &M, limits: &[Option<usize>]
 }
 
 /// Returns the report and counterexamples as JSON, without the fields that vary between runs or thread counts.
-fn stable(outcome: &Outcome) -> (Value, Value) {
-    let mut run = serde_json::to_value(&outcome.run).unwrap();
+fn stable(outcome: &Run) -> (Value, Value) {
+    // How many states are compared exactly depends on the backend.
+    let mut run = outcome.clone();
+    run.assurance = None;
+    let mut run = serde_json::to_value(run).unwrap();
     for field in ["seconds", "states_per_second", "threads", "peak_bytes"] {
         run.as_object_mut().unwrap().remove(field).unwrap();
     }

@@ -157,13 +157,13 @@ proptest! {
                 prop_assert!(oracle::distance_to_violation(&graph).is_some());
             }
             Verdict::Holds => {
-                prop_assert!(outcome.run.complete);
+                prop_assert!(outcome.complete);
                 prop_assert_eq!(oracle::distance_to_violation(&graph), None);
             }
             verdict => {
                 prop_assert_eq!(verdict, Verdict::Unknown);
-                prop_assert!(!outcome.run.complete);
-                prop_assert_eq!(outcome.run.states, most);
+                prop_assert!(!outcome.complete);
+                prop_assert_eq!(outcome.states, most);
             }
         }
     }

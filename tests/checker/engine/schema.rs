@@ -13,10 +13,10 @@ use super::{counterexample, run, run_variant, threads};
 #[test]
 fn report_json_matches_the_schema() {
     let mut outcome = run_variant(&Line::to(30), &["below_three"], &threads(1));
-    outcome.run.seconds = 0.5;
-    outcome.run.states_per_second = 8;
-    outcome.run.peak_bytes = 100;
-    let report = Report::new(vec![outcome.run], 1.5);
+    outcome.seconds = 0.5;
+    outcome.states_per_second = 8;
+    outcome.peak_bytes = 100;
+    let report = Report::new(vec![outcome], 1.5);
     let expected = concat!(
         r#"{"schema":"concord.check/1","verdict":"pass","seconds":1.5,"runs":["#,
         r#"{"system":"fixture","model":"fixture/model","variant":"broken","bounds":{"most":30},"#,
@@ -27,7 +27,10 @@ fn report_json_matches_the_schema() {
         r#"{"name":"below_twenty","kind":"always","fairness":null,"verdict":"unknown","#,
         r#""expected":null,"counterexample":null},"#,
         r#"{"name":"two","kind":"sometimes","fairness":null,"verdict":"reached","#,
-        r#""expected":null,"counterexample":null}]}]}"#,
+        r#""expected":null,"counterexample":null}],"#,
+        r#""comparison":"exact","fingerprint_bits":64,"fingerprint_seed":0,"symmetry":false,"#,
+        r#""cut_transitions":null,"warnings":[],"restrictions":[],"partial_states":null,"#,
+        r#""checked_by":{"below_three":["bfs"],"below_twenty":["bfs"],"two":["bfs"]}}]}"#,
     );
     assert_eq!(serde_json::to_string(&report).unwrap(), expected);
 }
@@ -67,13 +70,13 @@ fn rerun_json_matches_the_schema() {
 
 #[test]
 fn failure_takes_precedence_over_inconclusive() {
-    let pass = run(&Line::to(2), &threads(1)).run;
-    let fail = run(&Line::to(30), &threads(1)).run;
+    let pass = run(&Line::to(2), &threads(1));
+    let fail = run(&Line::to(30), &threads(1));
     let limits = super::Limits {
         max_states: Some(1),
         ..threads(1)
     };
-    let doubt = run(&Line::to(30), &limits).run;
+    let doubt = run(&Line::to(30), &limits);
     let cases = [
         (vec![], Judgement::Pass, 0),
         (vec![&pass], Judgement::Pass, 0),

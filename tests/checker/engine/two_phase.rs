@@ -13,17 +13,17 @@ fn three_managers_match_the_published_state_count() {
     let peer = peer(model);
     assert_eq!((peer.states, peer.generated, peer.depth), (288, 1146, 11));
     // Published numbers count the initial state.
-    assert_eq!(outcome.run.states, 288);
-    assert_eq!((outcome.run.transitions, outcome.run.depth), (1145, 10));
-    assert_eq!(outcome.run.judgement(), Judgement::Pass);
+    assert_eq!(outcome.states, 288);
+    assert_eq!((outcome.transitions, outcome.depth), (1145, 10));
+    assert_eq!(outcome.judgement(), Judgement::Pass);
 }
 
 #[test]
 fn five_managers_match_the_published_count_on_any_thread_count() {
     let model = of_managers(5);
     let one = run(&model, &threads(1));
-    assert_eq!((one.run.states, one.run.transitions), (8832, 58_145));
-    assert_eq!(one.run.depth, 16);
+    assert_eq!((one.states, one.transitions), (8832, 58_145));
+    assert_eq!(one.depth, 16);
     assert_eq!(stable(&one), stable(&run(&model, &threads(2))));
 }
 

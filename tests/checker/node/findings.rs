@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use concord_checker::Check;
-use concord_checker::engine::{Simulated, Walks};
+use concord_checker::engine::{Run, Walks};
 use concord_checker::registry::{Budget, Subject as _, model};
 use concord_node::{Context, Model, Node, Nodes, Scenario};
 use concord_search::counterexample::explanation::Saved;
@@ -196,14 +196,14 @@ fn fragile(on_failure: impl Fn(u64) + Send + Sync + 'static) -> Check<Model> {
         .check()
 }
 
-fn simulate(check: Check<Model>, limits: &Limits, observer: &dyn Observer) -> Simulated {
+fn simulate(check: Check<Model>, limits: &Limits, observer: &dyn Observer) -> Run {
     let walks = Walks::new(1, 1, 300);
     model("fragile", check)
         .simulate(None, Budget::Quick, walks, limits, observer)
         .unwrap()
 }
 
-fn steps(simulated: &Simulated) -> usize {
+fn steps(simulated: &Run) -> usize {
     simulated.findings[0].counterexample.steps.len()
 }
 
@@ -221,7 +221,7 @@ fn interrupt_ends_the_shrinking_and_keeps_the_finding() {
         let check =
             fragile(move |number| _ = interrupt.fetch_or(number == failure, Ordering::Relaxed));
         let simulated = simulate(check, &limits, &());
-        assert_eq!(simulated.outcome.stop, Some(Stop::Interrupt));
+        assert_eq!(simulated.stop, Some(Stop::Interrupt));
         assert!(steps(&simulated) > shortest);
     }
 }
@@ -311,7 +311,7 @@ fn walk_keeps_its_violation_if_a_limit_ends_it() {
     let walks = Walks::new(1, 1, 300).keep_going(true);
     let simulated = model("overflowing", check).simulate(None, Budget::Quick, walks, &limits, &());
     let simulated = simulated.unwrap();
-    assert_eq!(simulated.outcome.stop, Some(Stop::Interrupt));
+    assert_eq!(simulated.stop, Some(Stop::Interrupt));
     assert_eq!(simulated.findings[0].counterexample.property, "few");
 }
 
@@ -448,7 +448,7 @@ fn endless_search_of_a_nondeterministic_node_ends_by_itself() {
     };
     let outcome = model("stamper", nodes.check()).check(None, Budget::Quick, &limits, &patience);
     assert!(!patience.0.load(Ordering::Relaxed));
-    let reason = &outcome.run.properties.last().unwrap().name;
+    let reason = outcome.error.unwrap();
     assert!(
         reason.contains("depends on a `static` counter or on a clock"),
         "{reason}"

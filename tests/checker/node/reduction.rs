@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use concord_checker::Check;
 use concord_checker::cluster::{ActionOf, Faults};
+use concord_checker::extension::CheckExtension as _;
 use concord_node::{Context, Model, Node, Nodes, Scenario};
 use concord_search::diagnostics::{AuditReport, Diagnostics};
 use concord_search::disk::Disk;

@@ -16,7 +16,7 @@ use classics::grid::Grid;
 use classics::paxos;
 use classics::two_phase::TwoPhase;
 use concord_checker::Check;
-use concord_checker::engine::{Backend, Job, Judgement, Outcome, search_unaudited};
+use concord_checker::engine::{Backend, Job, Judgement, Run, search_unaudited};
 use concord_search::disk::Disk;
 use concord_search::limits::Limits;
 use concord_search::model::baseline::peer;
@@ -25,7 +25,7 @@ use fuzzer::{full, sized, soak};
 use stateright::{Checker as _, Model};
 
 /// Checks `model` on two threads, which must give the results of one thread.
-fn checked<M: Checkable>(model: &M) -> Outcome {
+fn checked<M: Checkable>(model: &M) -> Run {
     let job = Job {
         model: "classics/model",
         variant: None,
@@ -40,7 +40,7 @@ fn checked<M: Checkable>(model: &M) -> Outcome {
 /// Asserts that concord and stateright find this number of states and this depth, and agree on the verdicts.
 #[track_caller]
 fn assert_space<M: Checkable>(model: M, states: usize, depth: usize) {
-    let run = checked(&model).run;
+    let run = checked(&model);
     assert_eq!((run.states, run.depth), (states, depth));
     assert_eq!(run.judgement(), Judgement::Pass);
 

@@ -8,7 +8,7 @@ use classics::two_phase::TwoPhase;
 #[ignore = "needs spin"]
 fn two_phase_commit_state_count_matches_spin() {
     for managers in soak(vec![3, 5], vec![3, 5, 7, 9]) {
-        let states = checked(&TwoPhase::new(managers)).run.states;
+        let states = checked(&TwoPhase::new(managers)).states;
         let pan = Pan::of_two_phase(managers).expect(INSTALL);
         assert_eq!(pan.states(), states);
     }

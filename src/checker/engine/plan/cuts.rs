@@ -55,7 +55,7 @@ impl Execution<'_, '_, '_> {
     /// Records walks that the timeout has ended before the default extent.
     pub(super) fn cut_walks(&mut self, walked: &Findings) {
         let walks = self.plan.walks;
-        if walked.stop != Some(Stop::Time) || walks.is_sample {
+        if walked.run.stop != Some(Stop::Time) || walks.is_sample {
             return;
         }
         let model = self.models.any();
@@ -71,7 +71,7 @@ impl Execution<'_, '_, '_> {
         };
         if walked.run.transitions < min_steps {
             let taken = counted(walked.walks() as usize, "walk");
-            self.cut(walked.stop, &format!("the random walks after {taken}"));
+            self.cut(walked.run.stop, &format!("the random walks after {taken}"));
         }
     }
 }
@@ -79,7 +79,7 @@ impl Execution<'_, '_, '_> {
 impl Findings {
     /// Adds the cuts of a check, unless a violation, an error or the end of its main search has decided it.
     pub(super) fn add_cuts(&mut self, cuts: Vec<String>) {
-        let is_unfinished_search = self.assurance.is_some() && !self.run.complete;
+        let is_unfinished_search = self.run.assurance.is_some() && !self.run.complete;
         if !self.is_aborted() && !self.has_violation() && !is_unfinished_search {
             self.run.cuts = cuts;
         }

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use concord_search::assurance::{Assurance, Comparison};
+use concord_search::assurance::Comparison;
 use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Clock, Limits, Notice, Stop};
@@ -125,7 +125,7 @@ impl Decision<'_> {
         let deepening = model.deepening().into_iter().find(|deepening| {
             // A search that fails fast ends at a spurious counterexample, and so is not complete.
             let is_due = if deepening.is_refinement {
-                first.stop.is_none() && first.properties.iter().any(|it| it.is_spurious)
+                first.run.stop.is_none() && first.properties.iter().any(|it| it.is_spurious)
             } else {
                 first.run.complete
             };
@@ -149,11 +149,11 @@ impl Decision<'_> {
         first.run.seconds = second.run.seconds;
         first.run.peak_bytes = second.run.peak_bytes;
         let due = self.work.map_or(usize::MAX, |work| work.states);
-        let has_all_states = second.stop == Some(Stop::States)
+        let has_all_states = second.run.stop == Some(Stop::States)
             && self.search.limits.state_limit() >= due.min(deepening.max_states);
         first.partial_search =
-            (!has_all_states).then_some((second.stop, (deepening.bound, deepening.to)));
-        if let Some(assurance) = &mut first.assurance {
+            (!has_all_states).then_some((second.run.stop, (deepening.bound, deepening.to)));
+        if let Some(assurance) = &mut first.run.assurance {
             let states = second.run.states;
             assurance.partial_states = Some(states);
             assurance.restrictions.push(Restriction::PartialSearch {
@@ -186,9 +186,9 @@ impl Decision<'_> {
     /// Returns the findings of a check that has searched nothing.
     fn undecided(&self, pacer: &Pacer<'_>, model: &Description<'_>) -> Findings {
         let mut findings = Findings::unknown(model, self.search.job, &model.properties);
-        findings.run.strategy = Strategy::Pairs.name().to_owned();
-        findings.stop = pacer.clock.stop();
-        findings.assurance = Some(Assurance::new(model.options.hashing, Comparison::Exact));
+        findings.run.strategy = Strategy::Pairs;
+        findings.run.stop = pacer.clock.stop();
+        findings.run.assurance = Some(model.options.hashing.assurance(Comparison::None));
         findings
     }
 
@@ -205,7 +205,7 @@ impl Decision<'_> {
         if is_final(findings) {
             return None;
         }
-        let assurance = findings.assurance.as_mut().expect("there is no error");
+        let assurance = findings.run.assurance.as_mut().expect("there is no error");
         assurance.proof = Some(proof);
         if let Some(prover) = &model.schema().prover {
             findings.activity = prover.activity();
@@ -216,7 +216,7 @@ impl Decision<'_> {
                 *finding = Finding::new(finding.property, Verdict::Holds).by(Strategy::Pairs);
             }
         }
-        findings.run.strategy = Strategy::Pairs.name().to_owned();
+        findings.run.strategy = Strategy::Pairs;
         // Walks cannot reach anything that a complete search has not.
         if findings.run.complete {
             return None;
@@ -241,7 +241,7 @@ impl Decision<'_> {
             Ok(missing) => {
                 findings.run.complete = missing.is_none();
                 // The state limit of the short search does not restrict the proof.
-                findings.stop = None;
+                findings.run.stop = None;
                 missing.map(|what| format!("no random walk witnesses {what}"))
             }
             Err(error) => {
@@ -261,7 +261,7 @@ fn is_final(findings: &Findings) -> bool {
 fn unproved(pacer: &Pacer<'_>, mut findings: Findings, why: Option<String>) -> Findings {
     pacer.account(&mut findings.run);
     if !findings.has_violation()
-        && let Some(assurance) = &mut findings.assurance
+        && let Some(assurance) = &mut findings.run.assurance
     {
         assurance.unproved = why;
     }

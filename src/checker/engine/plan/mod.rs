@@ -121,7 +121,7 @@ impl<'a> Plan<'a> {
             self.work = simulator.map(|it| it.work());
         }
         let (model, mut findings) = self.run(&stages, models, &*stopwatch)?;
-        if let Some((assurance, cause)) = findings.assurance.as_mut().zip(omission) {
+        if let Some((assurance, cause)) = findings.run.assurance.as_mut().zip(omission) {
             let restriction = format!("no larger searches or random walks {cause}");
             assurance.restrictions.push(restriction.into());
         }
@@ -184,7 +184,7 @@ impl<'a> Plan<'a> {
         if !self.walks.is_sample {
             findings.conclude_omissions(&model);
         }
-        findings.credit_methods();
+        findings.list_unchecked();
         findings.add_cuts(execution.cuts);
         Ok((model, findings))
     }
@@ -236,7 +236,7 @@ impl<'f, 'm> Models<'f, 'm> {
 
 /// Returns the share of the work that a search or a proof has taken.
 fn spent_share(total: Work, findings: &Findings) -> f64 {
-    let partial = findings.assurance.as_ref().and_then(|it| it.partial_states);
+    let partial = findings.run.partial_states();
     let states = findings.run.states + partial.unwrap_or(0);
     let steps = findings.proof().map_or(0, |proof| proof.steps);
     states as f64 / total.states as f64
@@ -350,8 +350,8 @@ impl<'a> Execution<'a, '_, '_> {
         let limits = self.plan.search.limits;
         // A partial search under a larger bound leaves no `stop`, so its number of states shows whether it hit the
         // limit.
-        let partial = findings.assurance.as_ref().and_then(|it| it.partial_states);
-        let is_limited = findings.stop == Some(Stop::States) && !self.is_cut_off
+        let partial = findings.run.partial_states();
+        let is_limited = findings.run.stop == Some(Stop::States) && !self.is_cut_off
             || partial
                 .zip(limits.max_states)
                 .is_some_and(|(states, max)| states >= max);
@@ -367,7 +367,7 @@ impl<'a> Execution<'a, '_, '_> {
         let limits = self.plan.search.limits;
         let work = self.work();
         let findings = self.decide(change, limits, deadline, work)?;
-        let has_used_work = findings.stop == Some(Stop::States)
+        let has_used_work = findings.run.stop == Some(Stop::States)
             && work.is_some_and(|work| work.states < limits.state_limit());
         self.is_cut_off = has_used_work || deadline.is_some_and(Deadline::has_passed);
         self.cut_partial_search(&findings);
@@ -418,8 +418,8 @@ impl<'a> Execution<'a, '_, '_> {
             let is_final = larger.has_violation() || larger.is_aborted();
             // An unfinished search is discarded, so that the check still holds under the smaller bound.
             if !is_final && !larger.run.complete {
-                self.report_shortage(larger.stop, change);
-                self.cut_larger_search(larger.stop, change, larger.run.states, due);
+                self.report_shortage(larger.run.stop, change);
+                self.cut_larger_search(larger.run.stop, change, larger.run.states, due);
                 break;
             }
             let is_saturated = self.searched.as_ref().map(Findings::size) == Some(larger.size());
@@ -446,7 +446,8 @@ impl<'a> Execution<'a, '_, '_> {
             Some(Stop::Memory) => Restriction::NoMemory { bound, value },
             _ => return,
         };
-        if let Some(assurance) = self.searched.as_mut().and_then(|it| it.assurance.as_mut()) {
+        let searched = self.searched.as_mut();
+        if let Some(assurance) = searched.and_then(|it| it.run.assurance.as_mut()) {
             assurance.restrictions.push(shortage);
         }
     }
@@ -539,7 +540,7 @@ impl<'a> Execution<'a, '_, '_> {
         let mut diagnosis = std::mem::take(&mut self.models.diagnosis);
         let max_depth = self.plan.search.max_depth;
         let is_too_deep = max_depth.is_some_and(|max| findings.run.depth >= max);
-        if !findings.run.complete && (findings.stop.is_some() || is_too_deep) {
+        if !findings.run.complete && (findings.run.stop.is_some() || is_too_deep) {
             // This asks for a hint about the growth of the search.
             diagnosis.unfinished = Some(findings.run.bounds.clone());
         }
@@ -564,7 +565,8 @@ impl<'a> Execution<'a, '_, '_> {
         };
         let mut findings = match self.searched.take() {
             Some(mut searched) if walked.error().is_none() => {
-                if let (Some(Stop::Time), Some(sampled)) = (walked.stop, &mut walked.sampled)
+                if let (Some(Stop::Time), Some(sampled)) =
+                    (walked.run.stop, &mut walked.run.sampled)
                     && self.cuts.is_empty()
                 {
                     let count = self.plan.walks.count;
@@ -573,7 +575,7 @@ impl<'a> Execution<'a, '_, '_> {
                         .push(Restriction::UnfinishedWalks { count });
                 }
                 // The walks are meant to use up the time, which does not make the search incomplete.
-                walked.stop.take_if(|stop| *stop != Stop::Interrupt);
+                walked.run.stop.take_if(|stop| *stop != Stop::Interrupt);
                 searched.merge(walked);
                 searched
             }

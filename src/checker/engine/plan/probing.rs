@@ -77,11 +77,11 @@ impl<'a> Execution<'a, '_, '_> {
             };
             let findings = self.search_probe(&probe, workload, search);
             let is_due = is_required || self.work().is_some() || findings.run.states < MAX_STATES;
-            if is_due && findings.stop.is_some_and(|stop| stop != Stop::States) {
+            if is_due && findings.run.stop.is_some_and(|stop| stop != Stop::States) {
                 let part = format!("the search with 1 {}", probe.step);
-                self.cut(findings.stop, &part);
+                self.cut(findings.run.stop, &part);
             }
-            self.probed.is_interrupted = findings.stop == Some(Stop::Interrupt);
+            self.probed.is_interrupted = findings.run.stop == Some(Stop::Interrupt);
             let is_final = findings.has_violation() || findings.error().is_some();
             let has_ended = is_final || !findings.run.complete;
             if is_final {
@@ -132,9 +132,7 @@ impl<'a> Execution<'a, '_, '_> {
             probed.properties = properties;
             probed.run.actions.retain(|_, count| *count > 0);
             probed.run.omissions = std::mem::take(&mut own.run.omissions);
-            if let Some((probed, own)) = probed.assurance.as_mut().zip(own.assurance.as_mut()) {
-                probed.pending = std::mem::take(&mut own.pending);
-            }
+            probed.run.pending = std::mem::take(&mut own.run.pending);
         }
         self.accept(probed);
     }
@@ -155,7 +153,7 @@ impl<'a> Execution<'a, '_, '_> {
             .walked
             .as_ref()
             .filter(|it| !it.has_violation() && !it.is_aborted());
-        let (Some(probe), Some(sampled)) = (probe, passed.and_then(|it| it.sampled.as_ref()))
+        let (Some(probe), Some(sampled)) = (probe, passed.and_then(|it| it.run.sampled.as_ref()))
         else {
             return;
         };
@@ -179,17 +177,20 @@ impl<'a> Execution<'a, '_, '_> {
             max_steps: self.work().map(|work| work.walk_steps),
         };
         let model = self.models.with(&[]);
-        let findings = catch_mistake(|| simulation.walk_live(model))
+        let mut findings = catch_mistake(|| simulation.walk_live(model))
             .unwrap_or_else(|error| Findings::invalid(model, plan.search.job, &error));
-        self.probed.is_interrupted = findings.stop == Some(Stop::Interrupt);
+        self.probed.is_interrupted = findings.run.stop == Some(Stop::Interrupt);
         self.probed.has_walked |= findings.walks() > 0;
         if findings.has_violation() || findings.error().is_some() {
+            if let Some(own) = &mut self.walked {
+                findings.take_audits(own);
+            }
             self.walked = Some(findings);
-        } else if findings.stop == Some(Stop::Time) {
+        } else if findings.run.stop == Some(Stop::Time) {
             // A simulation may take fewer of these walks, as it may of its own.
             if self.searched.is_some() || findings.walks() == 0 {
                 let part = format!("the random walks with {}s", probe.step);
-                self.cut(findings.stop, &part);
+                self.cut(findings.run.stop, &part);
             }
         }
     }
@@ -201,16 +202,17 @@ impl<'a> Execution<'a, '_, '_> {
             return;
         };
         if probed.is_interrupted {
-            findings.stop = Some(Stop::Interrupt);
+            findings.run.stop = Some(Stop::Interrupt);
         }
-        if let Some(assurance) = findings.assurance.as_mut().filter(|_| probed.workload > 0) {
+        let assurance = findings.run.assurance.as_mut();
+        if let Some(assurance) = assurance.filter(|_| probed.workload > 0) {
             let is_partial = findings.run.bounds[probe.workload] != probed.workload;
             let remaining =
                 (probe.remaining)(is_partial.then_some((probe.workload, probed.workload)));
             assurance.restrictions.retain(|it| it != probe.restriction);
             assurance.restrictions.push(remaining);
         }
-        if let Some(sampled) = findings.sampled.as_mut().filter(|_| probed.has_walked) {
+        if let Some(sampled) = findings.run.sampled.as_mut().filter(|_| probed.has_walked) {
             sampled.restrictions.retain(|it| it != probe.restriction);
         }
     }

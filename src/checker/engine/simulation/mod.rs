@@ -15,18 +15,14 @@ pub(crate) mod shrink;
 mod shrinking;
 pub(super) mod witnesses;
 
-use std::collections::BTreeMap;
-
 use concord_search::counterexample::discovery::Discovery;
-use concord_search::counterexample::explanation::Saved;
-use concord_search::limits::{Clock, Notice};
+use concord_search::limits::Clock;
 use concord_search::model::{Description, Verdict};
-use concord_search::sampling::Sampling;
 use concord_search::time::{Deadline, Stopwatch};
 use concord_search::walk::WalkCoverage;
 use serde::Serialize;
 
-use super::findings::{Finding, Findings, Outcome};
+use super::findings::{Finding, Findings};
 use super::plan::{Change, Plan};
 use super::report::{Run, Strategy};
 use super::vacuity;
@@ -105,42 +101,8 @@ impl Walks {
     }
 }
 
-/// The result of a simulation.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Simulated {
-    /// The simulation's report and counterexamples. The run is never marked complete. Counterexamples are shrunk until
-    /// no single step can be removed, unless a limit is reached or they have dozens of firings of timers.
-    pub outcome: Outcome,
-    pub coverage: Coverage,
-    /// The extent and the findings of the walks, if they ran on live replicas. Of other walks, only the extent, if
-    /// they checked liveness.
-    pub sampled: Option<Sampling>,
-    /// The counterexample of each of those findings. The outcome has only the first of each property.
-    pub findings: Vec<Saved>,
-    /// For each property, `simulation` if the walks have checked it, and otherwise nothing.
-    pub checked_by: BTreeMap<String, Vec<&'static str>>,
-}
-
-#[cfg(feature = "registry")]
-impl Simulated {
-    /// Runs a simulation, and returns its verdicts and coverage.
-    pub(crate) fn run(plan: &Plan<'_>, model: &Description<'_>) -> Self {
-        let findings = plan.simulate(model);
-        Simulated {
-            coverage: findings
-                .coverage
-                .unwrap_or_else(|| Coverage::of(&WalkCoverage::new(0))),
-            sampled: findings.sampled.clone(),
-            findings: findings.simulated.clone(),
-            checked_by: findings.checked_by(),
-            outcome: findings.outcome(model, plan.search.job, plan.search.observer),
-        }
-    }
-}
-
 /// The coverage of a simulation, in addition to the state and action counts of its run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Coverage {
     /// The number of walks taken.
@@ -219,22 +181,18 @@ impl Simulation<'_> {
                 .extend((model.guard != Some(index)).then_some(finding));
         }
         // After a search, its own audit is the one to report.
-        if let Some(audit) = sample.audit.filter(|_| self.is_alone).map(Notice::Audit) {
-            self.plan.search.observer.notice(&audit);
-            findings.notices.push(audit);
+        if self.is_alone {
+            findings.run.audits.extend(sample.audit);
         }
-        findings.stop = sample.stop;
+        findings.run.stop = sample.stop;
         findings.activity = sample.activity;
         findings.met = sample.reached;
         findings.run.omissions = sample.omissions;
         findings.run.transitions = sample.sampling.steps;
         findings.run.actions = sample.actions;
-        findings.coverage = Some(Coverage {
-            counts_all_states: false,
-            ..Coverage::of(&sample.covered)
-        });
-        findings.sampled = Some(sample.sampling);
-        findings.simulated = sample.findings;
+        findings.run.coverage.counts_all_states = false;
+        findings.run.sampled = Some(sample.sampling);
+        findings.run.findings = sample.findings;
         findings
     }
 
@@ -254,14 +212,12 @@ impl Simulation<'_> {
         let seconds = clock.elapsed().as_secs_f64();
         let threads = self.plan.search.limits.threads;
         let run = Run {
-            strategy: Strategy::Simulation.name().to_owned(),
+            strategy: Strategy::Simulation,
+            coverage: Coverage::of(covered),
             depth: covered.longest,
             peak_bytes: clock.memory().look(),
             ..Run::counted(model, &origin, threads, covered.states(), actions, seconds)
         };
-        Findings {
-            coverage: Some(Coverage::of(covered)),
-            ..Findings::new(run, Vec::new())
-        }
+        Findings::new(run, Vec::new())
     }
 }

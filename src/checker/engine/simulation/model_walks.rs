@@ -54,13 +54,12 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
     let properties = (0..model.properties.len()).filter_map(|index| walks.finding(index));
     let properties = properties.collect();
     let covered = &walks.covered;
-    let mut findings = Findings {
-        stop: stop.or_else(|| clock.stop()),
-        properties,
-        sampled: (settles || plan.walks.is_sample && is_alone).then(|| walks.sampling()),
-        ..simulation.findings(model, covered, &covered.actions, clock)
-    };
-    if findings.sampled.is_some() && !walks.is_enough() {
+    let stop = stop.or_else(|| clock.stop());
+    let mut findings = simulation.findings(model, covered, &covered.actions, clock);
+    findings.properties = properties;
+    findings.run.stop = stop;
+    findings.run.sampled = (settles || plan.walks.is_sample && is_alone).then(|| walks.sampling());
+    if findings.run.sampled.is_some() && !walks.is_enough() {
         findings.run.omissions = walks.omissions();
     }
     let findings = apply_diagnosis(Diagnosis::of([model]), model, plan, findings);

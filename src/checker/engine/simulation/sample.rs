@@ -3,13 +3,13 @@
 //! A sample passes if it checks every property, violates none, takes every action kind, reaches every `sometimes`
 //! property, and settles in nearly all walks. Its other verdicts stay unknown.
 
-use concord_search::assurance::{Assurance, Comparison};
+use concord_search::assurance::Comparison;
 use concord_search::model::{Description, Kind, PropertyInfo, Verdict};
 
 use super::Walks;
-use crate::engine::findings::{Finding, Findings, Outcome};
+use crate::engine::findings::{Finding, Findings};
 use crate::engine::plan::Plan;
-use crate::engine::report::Strategy;
+use crate::engine::report::{Run, Strategy};
 use crate::engine::vacuity;
 
 /// The pseudo-property that is violated if too many walks end undecided.
@@ -39,41 +39,42 @@ pub(crate) fn with_all_fair_steps<'a>(model: &Description<'a>) -> Description<'a
 }
 
 /// Takes the walks, and returns their result as that of a check.
-pub(crate) fn check(mut plan: Plan<'_>, model: &Description<'_>) -> Outcome {
+pub(crate) fn check(mut plan: Plan<'_>, model: &Description<'_>) -> Run {
     let model = &with_all_fair_steps(model);
     plan.walks.is_sample = true;
     let mut findings = plan.simulate(model);
     if findings.error().is_none() {
         // A variant that no walk catches is inconclusive, because a longer sample might.
-        if findings.run.is_correct() && findings.stop.is_none() && !findings.has_violation() {
+        if findings.run.is_correct() && findings.run.stop.is_none() && !findings.has_violation() {
             complete(&mut findings);
         }
-        let mut assurance = Assurance::new(model.options.hashing, Comparison::Exact);
+        let mut assurance = model.options.hashing.assurance(Comparison::None);
         assurance.restrictions = vacuity::restrictions(model, &findings.run);
         if !model.schema().premises.is_empty() {
             assurance
                 .restrictions
                 .push("walks do not evaluate the conditions of `requires`".into());
         }
-        findings.assurance = Some(assurance);
+        findings.run.assurance = Some(assurance);
         let mut omissions = std::mem::take(&mut findings.run.omissions);
         omissions.extend(vacuity::unwitnessed(model, &findings.run, &|_| false));
         findings.omit(omissions, findings.run.complete);
         findings.conclude_omissions(model);
-        findings.credit_methods();
+        findings.list_unchecked();
     }
-    let mut outcome = findings.outcome(model, plan.search.job, plan.search.observer);
-    for property in &mut outcome.run.properties {
-        if outcome.run.complete && property.verdict == Verdict::Unknown {
+    let mut run = findings.finish(model, plan.search.job);
+    for property in &mut run.properties {
+        if run.complete && property.verdict == Verdict::Unknown {
             property.expected = None;
         }
     }
-    outcome
+    run
 }
 
 /// Records that all walks were taken, and what they have failed to exercise.
 fn complete(findings: &mut Findings) {
     let Some(sampled) = findings
+        .run
         .sampled
         .as_ref()
         .filter(|sampled| sampled.steps > 0)

@@ -9,7 +9,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use concord_checker::crdt::Convergence;
-use concord_checker::crdt::extension::ConvergenceExtension as _;
+use concord_checker::extension::ConvergenceExtension as _;
 use serde_json::json;
 
 use super::replica::{Replica, Source, left_out, required, succeeded};

@@ -9,8 +9,8 @@ mod table;
 use std::sync::{Arc, Once};
 
 use concord_checker::Check;
-use concord_checker::crdt::extension::ConvergenceExtension as _;
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
+use concord_checker::extension::{CheckExtension as _, ConvergenceExtension as _};
 use concord_checker::registry::{Budget, model};
 use concord_search::invalid::abort_check;
 use concord_search::limits::Limits;

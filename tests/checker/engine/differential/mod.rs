@@ -174,7 +174,7 @@ impl<M: Searchable<Action: Send>> Case<'_, M> {
             Walks::new(self.seed, 8, 20),
         );
         let walked = named.simulate(None, Budget::Quick, walks, &Limits::default(), &());
-        for found in walked.unwrap().outcome.counterexamples {
+        for found in walked.unwrap().counterexamples {
             match safety.iter().find(|(name, _)| *name == found.property) {
                 Some((_, shortest)) => {
                     assert!(shortest.is_some_and(|steps| steps <= found.steps.len()))

@@ -78,10 +78,7 @@ fn model_without_an_initial_state_is_refused() {
             &Limits::default(),
             &(),
         );
-        assert_says(
-            walked.unwrap().outcome.run.failures().concat(),
-            "no initial state",
-        );
+        assert_says(walked.unwrap().failures().concat(), "no initial state");
     }
 }
 
@@ -94,9 +91,7 @@ fn duplicate_and_unknown_names_are_refused() {
     );
     assert_refused(&|| check().only("q"), "no property `q`");
     let named = concord_checker::registry::model("m", check()).variant("bug", &["p", "q"], check());
-    let run = named
-        .check(Some("bug"), Budget::Quick, &Limits::default(), &())
-        .run;
+    let run = named.check(Some("bug"), Budget::Quick, &Limits::default(), &());
     assert_eq!(run.judgement(), Judgement::Fail);
     assert_says(run.failures().concat(), "must violate `q`");
 }
@@ -220,6 +215,6 @@ fn random_walks_need_a_declared_kind_only_for_an_enabled_action() {
         let (walks, limits) = (Walks::new(1, 4, 9), Limits::default());
         let named = concord_checker::registry::model("m", Check::declared(Count(reset_at)));
         let walked = named.simulate(None, Budget::Quick, walks, &limits, &());
-        assert_says(walked.unwrap().outcome.run.failures().concat(), failure);
+        assert_says(walked.unwrap().failures().concat(), failure);
     }
 }

@@ -19,7 +19,7 @@ fn assert_violated(check: &(dyn Fn() -> Check<Plane> + Sync), name: &str, steps:
         &Limits::default(),
         &(),
     );
-    let mut all = vec![walked.unwrap().outcome.counterexamples.remove(0)];
+    let mut all = vec![walked.unwrap().counterexamples.remove(0)];
     all.extend(
         everywhere(check)
             .iter()

@@ -277,7 +277,7 @@ impl Open<'_, '_> {
         }
         match (self.requirement, max_depth) {
             _ if holds => case.fixed(),
-            (Requirement::Depth(_), Some(depth)) if findings.stop.is_none() => {
+            (Requirement::Depth(_), Some(depth)) if findings.run.stop.is_none() => {
                 case.not_found_in(format!("the paths of up to {}", counted(depth, "step")));
             }
             (Requirement::Depth(depth), Some(_)) => {
