@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result, anyhow};
 use clap::{Args, Subcommand};
 use concord_cli::{Console, exit};
-use concord_trace::{Answer, Args};
+use concord_trace::Answer;
 use serde_json::{Map, Value, json};
 
 use super::descriptors::Demand;
@@ -262,7 +262,7 @@ impl From<RequestError> for Failure {
 
 fn perform(requests: &Requests, op: &str, args: &Map<String, Value>) -> Result<Value, Failure> {
     if op == "status" {
-        Args::new("args", args).only(&[])?;
+        concord_trace::Args::new("args", args).only(&[])?;
         return status(requests);
     }
     if name_bytes(args) > MAX_NAME_BYTES {
