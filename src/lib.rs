@@ -24,7 +24,7 @@ pub use concord_checker::registry::model;
 #[doc(inline)]
 pub use concord_checker::stateright;
 pub use concord_checker::{Check, Checked, crdt, laws};
-#[cfg(feature = "cli")]
+#[cfg(feature = "command")]
 pub use concord_cli::command;
 #[cfg(feature = "logs")]
 #[doc(inline)]
@@ -37,11 +37,11 @@ pub use concord_search::model::Verdict;
 /// Runs the command line with your own arguments and output streams, and defines its exit codes.
 ///
 /// A program that uses its own arguments and standard streams calls [`command()`](crate::command()) instead.
-#[cfg(feature = "cli")]
+#[cfg(feature = "command")]
 pub mod cli {
     pub use concord_cli::{Console, command_with, exit};
 
-    #[cfg(feature = "systems")]
+    #[cfg(all(feature = "cli", feature = "systems"))]
     pub use crate::commands::{main, run};
 }
 
@@ -85,11 +85,21 @@ pub mod systems {
 }
 
 /// The models that check the six built-in [`systems`].
-#[cfg(feature = "systems")]
+#[cfg(any(
+    feature = "systems",
+    feature = "broadcast",
+    feature = "catalog",
+    feature = "causal",
+    feature = "counter",
+    feature = "pullsync"
+))]
 pub mod models {
     #[doc(inline)]
+    pub use concord_models::invariants;
+    #[cfg(feature = "systems")]
+    #[doc(inline)]
     pub use concord_models::{
-        SYSTEMS, broadcast, catalog, causal, counter, invariants, pullsync, scale, stats, walks,
+        SYSTEMS, broadcast, catalog, causal, counter, pullsync, scale, stats, walks,
     };
 }
 

@@ -17,7 +17,7 @@ use concord_search::sampling::Sampling;
 use concord_search::watch::Working;
 use serde_json::Value;
 
-use crate::check::{Bar, saved, summary, violation};
+use crate::check::{Bar, maxima, saved, summary, violation};
 use crate::options::{
     Allowed, BoundChange, BudgetName, Format, StateFilter, StatesShown, cores, parse_seconds,
 };
@@ -325,21 +325,24 @@ impl RandomWalks {
             let line = text::wrap(&format!("  {line}"), 4, console.width);
             console.print(format_args!("{YELLOW}{line}{YELLOW:#}\n"))?;
         }
+        let layout = Layout {
+            states: self.states.states(),
+            filter: &self.filter,
+            terminal: console.width,
+        };
         for (index, finding) in run.findings.iter().enumerate() {
             let file = self.out.as_ref().zip(files.get(index));
             let output = violation(
                 &registry.rerun_command(),
                 &finding.counterexample,
                 finding.explanation.as_ref(),
-                Layout {
-                    states: self.states.states(),
-                    filter: &self.filter,
-                    terminal: console.width,
-                },
+                layout,
                 file.map(|(directory, name)| directory.join(name)),
             );
             console.print(format_args!("\n{output}"))?;
         }
+        let runs = std::slice::from_ref(run);
+        console.print(maxima::text(runs, Some(layout), self.out.as_deref()))?;
         let audit = run.audits.last().map(|audit| summary::audit(&audit.text));
         Ok(console.print(format_args!("\n{}", audit.unwrap_or_default()))?)
     }

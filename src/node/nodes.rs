@@ -188,7 +188,7 @@ impl<N: Node> Nodes<N> {
         name: &'static str,
         predicate: impl Fn(&[Option<N::View>]) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.on_views(name, Kind::Eventually, predicate)
+        self.on_views(name, Kind::EventuallyAlways, predicate)
     }
 
     fn on_views(

@@ -213,20 +213,21 @@ impl<M: Model + 'static> Check<M> {
         name: &'static str,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let mut property = PropertyInfo::new(name, Kind::Eventually);
-        property.is_stable = true;
-        self.property(property, p)
+        self.property(PropertyInfo::new(name, Kind::EventuallyAlways), p)
     }
 
     /// Adds a liveness property: on every fair path, `p` holds infinitely often (`[]<>p`). On a finite path, it must
     /// hold in the last state.
     #[must_use]
     pub fn always_eventually(
-        self,
+        mut self,
         name: &'static str,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.leads_to(name, |_, _| true, p)
+        // It is checked as `true ~> p`.
+        let trigger = Condition::Added(Arc::new(|_, _| true));
+        self.definition.predicates.push(trigger);
+        self.property(PropertyInfo::new(name, Kind::AlwaysEventually), p)
     }
 
     /// Adds a liveness property: on every fair path, whenever `from` holds, `to` holds then or later (`from ~> to`).
@@ -616,7 +617,7 @@ impl<M: Model + 'static> Check<M> {
     where
         K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
     {
-        self.fair_by(Strength::Weak, key)
+        self.fair_by(Strength::Weak, move |_, action| key(action))
     }
 
     /// Assumes strong fairness for each [group](Check::weakly_fair_by): if some action of the group is enabled
@@ -629,13 +630,13 @@ impl<M: Model + 'static> Check<M> {
     where
         K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
     {
-        self.fair_by(Strength::Strong, key)
+        self.fair_by(Strength::Strong, move |_, action| key(action))
     }
 
-    fn fair_by<K>(
+    pub(super) fn fair_by<K>(
         mut self,
         strength: Strength,
-        key: impl Fn(&M::Action) -> Option<K> + Send + Sync + 'static,
+        key: impl Fn(&M, &M::Action) -> Option<K> + Send + Sync + 'static,
     ) -> Self
     where
         K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
@@ -643,8 +644,8 @@ impl<M: Model + 'static> Check<M> {
         let groups = &mut self.definition.groups;
         groups.push((
             strength,
-            Box::new(move |_, _, action, keys, add| {
-                if let Some(key) = key(action) {
+            Box::new(move |model, _, action, keys, add| {
+                if let Some(key) = key(model, action) {
                     add(keys.number(&key));
                 }
             }),

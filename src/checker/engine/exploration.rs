@@ -193,7 +193,7 @@ fn identity(model: &Description<'_>, job: Job<'_>) -> Identity {
         first.extend([state.cached_hash(), reduced(state).cached_hash()]);
     }
     let properties = model.properties.iter();
-    let properties = properties.map(|p| (p.doc.name, p.kind, p.is_stable, model.fair_kinds(p)));
+    let properties = properties.map(|p| (p.doc.name, p.kind, model.fair_kinds(p)));
     Identity {
         model: format!("{}@{}", job.model, job.origin().variant),
         bounds: model.schema().bounds.clone().into(),

@@ -3,10 +3,11 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use concord_search::diagnostics::Diagnostics;
 use concord_search::fairness::Strength;
-use concord_search::model::{Checkable, Parameter};
+use concord_search::model::{BELOW, Checkable, Parameter, Quantity};
 use concord_search::proof::Prover;
 use concord_search::simulator::Simulator;
 use stateright::Model;
@@ -40,6 +41,22 @@ pub trait CheckExtension<M: Model> {
     /// property, premise or fairness constraint withdraws that.
     #[must_use]
     fn reducible(self) -> Self;
+
+    /// Adds a quantity, whose greatest value is in [`Run::maxima`](super::Run::maxima). Only a search in memory sees
+    /// all states in one process.
+    #[must_use]
+    fn maximize(
+        self,
+        name: &'static str,
+        quantity: impl Fn(&M, &M::State) -> u64 + Send + Sync + 'static,
+    ) -> Self;
+
+    /// Assumes weak fairness like [`Check::weakly_fair_by`], for groups that depend on the model.
+    #[must_use]
+    fn weakly_fair_in<K: Clone + Eq + Hash + Debug + Send + Sync + 'static>(
+        self,
+        key: impl Fn(&M, &M::Action) -> Option<K> + Send + Sync + 'static,
+    ) -> Self;
 
     /// Assumes strong fairness for groups of a cluster's transitions, where the source state decides which groups a
     /// transition is in. `groups` may read only the acting node and its client, because transitions are memoized.
@@ -86,6 +103,43 @@ impl<M: Model + 'static> CheckExtension<M> for Check<M> {
     fn reducible(mut self) -> Self {
         self.definition.reducible = Some(self.definition.closures());
         self
+    }
+
+    fn maximize(
+        mut self,
+        name: &'static str,
+        quantity: impl Fn(&M, &M::State) -> u64 + Send + Sync + 'static,
+    ) -> Self {
+        let earlier = self.definition.quantities.first();
+        let limit = earlier.map_or_else(Arc::default, |it| Arc::clone(&it.limit));
+        if earlier.is_none() {
+            let [read, written] = [&limit; 2].map(Arc::<AtomicU64>::clone);
+            let set = move |_: &mut M, to| {
+                written.store(to, Relaxed);
+                Ok(())
+            };
+            self = self.parameter_fn(BELOW, move |_| read.load(Relaxed), set);
+        }
+        let greatest = Arc::<AtomicU64>::default();
+        self.definition.quantities.push(Quantity {
+            name,
+            greatest: Arc::clone(&greatest),
+            limit: Arc::clone(&limit),
+        });
+        self.always(name, move |model, state| {
+            let value = quantity(model, state);
+            greatest.fetch_max(value, Relaxed);
+            let limit = limit.load(Relaxed);
+            limit == 0 || value < limit
+        })
+        .stated("A check reports the greatest value of this quantity. With the bound `below`, it must stay below that.")
+    }
+
+    fn weakly_fair_in<K: Clone + Eq + Hash + Debug + Send + Sync + 'static>(
+        self,
+        key: impl Fn(&M, &M::Action) -> Option<K> + Send + Sync + 'static,
+    ) -> Self {
+        self.fair_by(Strength::Weak, key)
     }
 
     fn strongly_fair_transitions<K: Clone + Eq + Hash + Debug + Send + Sync + 'static>(

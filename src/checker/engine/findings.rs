@@ -1,5 +1,7 @@
 //! The results of a run while its stages work on them, and their completion to a [`Run`].
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use concord_search::counterexample::discovery::Discovery;
 use concord_search::counterexample::format::{CORRECT, Counterexample, Origin};
 use concord_search::counterexample::path::Path;
@@ -11,7 +13,7 @@ use concord_search::proof::Proof;
 use concord_search::simulator::Activity;
 
 use super::plan::Change;
-use super::report::{PropertyVerdict, Reference, Run, Strategy};
+use super::report::{Maximum, PropertyVerdict, Reference, Run, Strategy};
 use super::vacuity::{self, COMPARED};
 
 /// The model and variant that a run checks.
@@ -294,6 +296,19 @@ impl Findings {
         for finding in self.properties {
             let property = &finding.property;
             let name = property.doc.name;
+            let mut quantities = model.schema().quantities.iter();
+            if let Some(quantity) =
+                quantities.find(|it| it.name == name && it.limit.load(Relaxed) == 0)
+            {
+                run.maxima.extend((run.states > 0).then(|| Maximum {
+                    name,
+                    value: quantity.greatest.load(Relaxed),
+                    is_exact: finding.verdict == Verdict::Holds,
+                    execution: None,
+                    file: None,
+                }));
+                continue;
+            }
             let mut found = None;
             if finding.verdict == Verdict::Violated {
                 let mut walked = run.findings.iter().map(|saved| &saved.counterexample);

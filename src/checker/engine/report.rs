@@ -11,7 +11,7 @@ use concord_search::model::{Bounds, FairKinds, Kind, Verdict};
 use concord_search::omission::{self, Omission};
 use concord_search::readable;
 use concord_search::sampling::Sampling;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::simulation::Coverage;
 use super::vacuity;
@@ -91,6 +91,28 @@ pub struct PropertyVerdict {
     pub why: Option<String>,
 }
 
+/// The greatest value of a quantity in the states of a run.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Maximum {
+    pub name: &'static str,
+    pub value: u64,
+    /// Whether the run has seen every state within the bounds. Otherwise a greater value may be possible.
+    #[serde(rename = "exact")]
+    pub is_exact: bool,
+    /// An execution that reaches the value, unless that is 0 or a limit has ended the search for one. It is a
+    /// counterexample to the invariant that the quantity stays below the value.
+    #[serde(rename = "steps", serialize_with = "step_texts")]
+    pub execution: Option<Saved>,
+    /// The file that the execution was saved to, if any.
+    pub file: Option<String>,
+}
+
+fn step_texts<S: Serializer>(execution: &Option<Saved>, serializer: S) -> Result<S::Ok, S::Error> {
+    let steps = execution.as_ref().map(|saved| &saved.counterexample.steps);
+    let texts = steps.map(|steps| Vec::from_iter(steps.iter().map(|step| &step.text)));
+    texts.serialize(serializer)
+}
+
 /// The whole result of a search, a check, a simulation or a proof of one model.
 ///
 /// [`Checked`](crate::Checked), [`crdt::Report`](crate::crdt::Report) and the command's reports are views of it.
@@ -128,6 +150,9 @@ pub struct Run {
     pub actions: BTreeMap<String, u64>,
     /// The verdict on each property, in the model's order.
     pub properties: Vec<PropertyVerdict>,
+    /// The greatest value of each quantity.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub maxima: Vec<Maximum>,
     /// The things that the run has not exercised.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub omissions: Vec<Omission>,

@@ -19,7 +19,6 @@ use concord_search::model::{
     BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict,
 };
 use concord_search::pool::ThreadPool;
-use concord_search::readable;
 use concord_search::time::Deadline;
 
 use super::backend::Backend;
@@ -554,13 +553,12 @@ fn announce(
             .is_none()
     {
         let counterexample = job.origin().counterexample(model, property, &path, None);
+        let steps = Vec::from_iter(counterexample.steps.iter().map(|step| step.text.clone()));
         let saved = Saved {
             explanation: Some(explain_violation(model, &path, &counterexample)),
             counterexample,
         };
         observer.notice(&Notice::Violated(Provisional::of(&saved, 0)));
-        let text = |action| readable::visible(&model.describe(action));
-        let steps: Vec<_> = path.actions.iter().map(text).collect();
         observer.violated(property.doc.name, &steps);
     }
 }

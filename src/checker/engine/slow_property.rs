@@ -65,9 +65,10 @@ fn slower_than(
         };
         // The shorter of two calls rarely includes a preemption.
         let times = sample.iter().map(|state| time(state).min(time(state)));
-        let has_declaration = property.kind != Kind::LeadsTo
-            && !property.is_stable
-            && !property.is_transition
+        let has_declaration = matches!(
+            property.kind,
+            Kind::Always | Kind::Sometimes | Kind::Eventually
+        ) && !property.is_transition
             && property.doc.name != NO_DEADLOCK;
         has_declaration && compiled.mask() & memoizable != 0 && times.sum::<Duration>() >= max
     });

@@ -114,7 +114,7 @@ pub(crate) fn unreached(property: &str) -> Omission {
     Omission::new(format!("unreached:{property}"), message)
 }
 
-pub(super) fn untriggered(property: &str) -> Omission {
+pub(crate) fn untriggered(property: &str) -> Omission {
     let why = "its premise holds in no state; check the premise, and the actions that lead to it";
     Omission::vacuous(property, why)
 }

@@ -17,6 +17,7 @@ use concord_search::model::{
 };
 use concord_search::watch::Working;
 
+use super::question::Question;
 use super::{Budget, CheckOptions, Claimed, Reduction, Subject, Variant, VariantOf};
 use crate::engine::check::Check;
 use crate::engine::plan::{Plan, stages};
@@ -43,13 +44,15 @@ pub struct Named {
     /// The source of each variant's model, in the order of `variants`.
     pub(super) faulty: Vec<Source>,
     pub(super) settings: Settings,
-    options: CheckOptions,
+    pub(super) options: CheckOptions,
     may_stop: bool,
     safety_only: bool,
     open: Option<OpenCheck>,
     defers_audits: bool,
     /// The walks that replace the search, if the model is sampled.
     pub(super) sample: Option<Walks>,
+    /// The further parts of a user's question about a built-in model.
+    pub(super) question: Option<Question>,
 }
 
 /// Names a model, or a [`Check`] with properties and fairness. The command sets the limits.
@@ -90,6 +93,7 @@ impl Named {
             open: None,
             defers_audits: false,
             sample: None,
+            question: None,
         }
     }
 
@@ -265,6 +269,73 @@ impl Named {
         bounds.map(|(name, _)| name.clone()).collect()
     }
 
+    pub(super) fn search_once(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        backend: &Backend,
+        observer: &dyn Observer,
+    ) -> Result<Run, SearchError> {
+        let mut search = Search::new(self.job(variant), limits, observer);
+        search.defers_audit = self.defers_audits;
+        if let Some(mut walks) = self.sample {
+            walks.seed = walks
+                .seed
+                .wrapping_add(self.open.map_or(0, |open| open.seed));
+            if budget == Budget::Full {
+                walks.count = walks.count.saturating_mul(FULL_SAMPLE_FACTOR);
+            }
+            let plan = self.simulation(search, walks);
+            let run = sample::check(plan, &self.describe(variant, budget));
+            return Ok(self.qualified(run));
+        }
+        search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
+        let is_in_memory = matches!(backend, Backend::Memory);
+        // An open check can have a state limit that applies only to one of its rounds.
+        let max_states = self.open.map_or(limits.max_states, |open| open.max_states);
+        let plan = Plan {
+            backend,
+            may_prove: is_in_memory && max_states.is_none(),
+            max_states,
+            has_rounds: true,
+            fixed: self.fixed_bounds(),
+            ..Plan::new(search)
+        };
+        let open = self.open.filter(|_| self.settings.bounds.is_empty());
+        let describe = &mut |bounds: &[_]| self.describe_with(variant, budget, bounds);
+        let (model, findings) = plan.check(describe, open)?;
+        Ok(self.qualified(findings.finish(&model, self.job(variant))))
+    }
+
+    fn simulate_once(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        walks: Walks,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Run {
+        let mut model = self.describe(variant, budget);
+        if stages::needs_state_walks(&model) {
+            // A walk costs no more under the larger bounds.
+            let deepenings = model.deepening();
+            let bounds = Vec::from_iter(deepenings.iter().map(|larger| (larger.bound, larger.to)));
+            drop(model);
+            model = self.describe_with(variant, budget, &bounds);
+        }
+        let (walks, model) = match self.sample {
+            Some(own) => (
+                sample::with_defaults(walks, own),
+                sample::with_all_fair_steps(&model),
+            ),
+            None => (walks, model.guarded()),
+        };
+        let search = Search::new(self.job(variant), limits, observer);
+        let findings = self.simulation(search, walks).simulate(&model);
+        self.qualified(findings.finish(&model, self.job(variant)))
+    }
+
     /// Returns the plan of walks that respect the selected properties and the fixed bounds.
     pub(super) fn simulation<'a>(&'a self, search: Search<'a>, walks: Walks) -> Plan<'a> {
         Plan {
@@ -335,35 +406,10 @@ impl Subject for Named {
         backend: &Backend,
         observer: &dyn Observer,
     ) -> Result<Run, SearchError> {
-        let mut search = Search::new(self.job(variant), limits, observer);
-        search.defers_audit = self.defers_audits;
-        if let Some(mut walks) = self.sample {
-            walks.seed = walks
-                .seed
-                .wrapping_add(self.open.map_or(0, |open| open.seed));
-            if budget == Budget::Full {
-                walks.count = walks.count.saturating_mul(FULL_SAMPLE_FACTOR);
-            }
-            let plan = self.simulation(search, walks);
-            let run = sample::check(plan, &self.describe(variant, budget));
-            return Ok(self.qualified(run));
-        }
-        search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
-        let is_in_memory = matches!(backend, Backend::Memory);
-        // An open check can have a state limit that applies only to one of its rounds.
-        let max_states = self.open.map_or(limits.max_states, |open| open.max_states);
-        let plan = Plan {
-            backend,
-            may_prove: is_in_memory && max_states.is_none(),
-            max_states,
-            has_rounds: true,
-            fixed: self.fixed_bounds(),
-            ..Plan::new(search)
-        };
-        let open = self.open.filter(|_| self.settings.bounds.is_empty());
-        let describe = &mut |bounds: &[_]| self.describe_with(variant, budget, bounds);
-        let (model, findings) = plan.check(describe, open)?;
-        Ok(self.qualified(findings.finish(&model, self.job(variant))))
+        let search = |model: &Named| model.search_once(variant, budget, limits, backend, observer);
+        let mut run = self.answer(budget, backend, &search)?;
+        self.share_witnesses(&mut run, budget, limits);
+        Ok(run)
     }
 
     fn simulate(
@@ -374,24 +420,9 @@ impl Subject for Named {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Option<Run> {
-        let mut model = self.describe(variant, budget);
-        if stages::needs_state_walks(&model) {
-            // A walk costs no more under the larger bounds.
-            let deepenings = model.deepening();
-            let bounds = Vec::from_iter(deepenings.iter().map(|larger| (larger.bound, larger.to)));
-            drop(model);
-            model = self.describe_with(variant, budget, &bounds);
-        }
-        let (walks, model) = match self.sample {
-            Some(own) => (
-                sample::with_defaults(walks, own),
-                sample::with_all_fair_steps(&model),
-            ),
-            None => (walks, model.guarded()),
-        };
-        let search = Search::new(self.job(variant), limits, observer);
-        let findings = self.simulation(search, walks).simulate(&model);
-        Some(self.qualified(findings.finish(&model, self.job(variant))))
+        let walk =
+            |model: &Named| Ok(model.simulate_once(variant, budget, walks, limits, observer));
+        self.answer(budget, &Backend::Memory, &walk).ok()
     }
 
     fn rerun(&self, files: &[&Saved], limits: Option<&Limits>) -> Result<Vec<Rerun>, SearchError> {

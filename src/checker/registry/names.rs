@@ -26,13 +26,15 @@ pub fn resolve(systems: &[System], models: Models<'_>, name: &str) -> Option<Vec
         Some((model, variant)) => (model, Some(variant)),
         None => (name, None),
     };
-    let targets = targets(
-        systems,
-        models,
-        &|system, known| known == model || (variant.is_none() && system == name),
-        &|known| variant.is_none_or(|variant| variant == known),
-    );
-    (!targets.is_empty()).then_some(targets)
+    let is_named = |system: &str, known: &str| known == model || system == name;
+    // A program's own models have no systems, but their names can have the form `system/model` too.
+    let is_prefix = |_: &str, known: &str| known.split_once('/').is_some_and(|(it, _)| it == name);
+    let is_variant = |known: &str| variant.is_none_or(|variant| variant == known);
+    let mut found = targets(systems, models, &is_named, &is_variant);
+    if found.is_empty() {
+        found = targets(systems, models, &is_prefix, &is_variant);
+    }
+    (!found.is_empty()).then_some(found)
 }
 
 /// Returns the models whose system and model names `is_model` accepts, with the variants that `is_variant` accepts.

@@ -9,6 +9,7 @@ mod document;
 mod failures;
 mod github;
 pub(crate) mod junit;
+pub(crate) mod maxima;
 #[cfg(feature = "prove")]
 pub mod prove;
 mod restrictions;
@@ -39,7 +40,7 @@ use crate::options::{
 };
 use crate::registry::{Registry, Selected, Which, open, set_options, skip_comparisons};
 use crate::shell::quote;
-use crate::text::{counted, shell_word};
+use crate::text::{Layout, counted, shell_word};
 use crate::watchdog::Watchdog;
 use crate::{Console, exit};
 
@@ -473,6 +474,13 @@ impl Check {
                     let explanations = done.iter().flat_map(|run| run.explanations.values());
                     self.filter.warn_unmatched(explanations, console);
                 }
+                let layout = Layout {
+                    states: self.states.states(),
+                    filter: &self.filter,
+                    terminal: console.width,
+                };
+                let layout = (verbosity != Verbosity::Verdict).then_some(layout);
+                console.print(maxima::text(done, layout, self.out.as_deref()))?;
                 console.print(claims::text(&self, verbosity, done, console.width))?;
                 let all = selected.iter().map(|selected| selected.variants.len());
                 for line in summary::qualifications(done) {

@@ -185,7 +185,7 @@ pub(crate) fn of(run: &Run) -> Vec<Saved> {
 }
 
 /// Saves counterexamples, and returns their file names. `run` records the first name for each property, and later ones
-/// get a number.
+/// get a number. Also saves the executions that reach the run's maxima.
 pub(crate) fn save_all(out: Out<'_>, run: &mut Run, all: &[Saved]) -> Result<Vec<String>> {
     let mut names = Vec::new();
     for (index, saved) in all.iter().enumerate() {
@@ -200,6 +200,10 @@ pub(crate) fn save_all(out: Out<'_>, run: &mut Run, all: &[Saved]) -> Result<Vec
             reference.file.get_or_insert_with(|| name.clone());
         }
         names.push(name);
+    }
+    for maximum in &mut run.maxima {
+        let execution = maximum.execution.clone();
+        maximum.file = execution.map(|saved| out.write(saved, 0)).transpose()?;
     }
     Ok(names)
 }

@@ -326,7 +326,7 @@ impl Explorer<'_> {
             let expectation = match property.kind {
                 Kind::Always => "Always",
                 Kind::Sometimes => "Sometimes",
-                Kind::Eventually | Kind::LeadsTo => "Eventually",
+                _ => "Eventually",
             };
             let is_found = matches!(property.verdict, Verdict::Violated | Verdict::Reached);
             json!([expectation, property.name, is_found.then_some("")])

@@ -31,7 +31,6 @@ pub(crate) const UNMERGED: &str = "unmerged";
 #[derive(Clone, Copy)]
 pub(crate) struct Predicate {
     pub name: &'static str,
-    /// The kind of the property. [`Kind::Eventually`] stands for "eventually forever".
     pub(crate) kind: Kind,
     pub reads_calls: bool,
 }

@@ -142,12 +142,11 @@ impl Property {
         }
     }
 
-    /// Returns the kind, where [`Kind::Eventually`] stands for "eventually forever".
     pub(crate) fn kind(&self) -> Kind {
         match self {
             Property::Predicate(predicate) => predicate.kind,
             Property::Consistent(_) => Kind::Always,
-            _ => Kind::Eventually,
+            _ => Kind::EventuallyAlways,
         }
     }
 

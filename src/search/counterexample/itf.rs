@@ -6,7 +6,6 @@ use serde_json::{Map, Value, json};
 
 use super::explanation::Explanation;
 use super::format::Counterexample;
-use crate::model::Kind;
 use crate::readable::{NAME, object_of};
 
 /// The only variable of a model whose states have no named parts.
@@ -68,7 +67,7 @@ impl Counterexample {
             "states": states.iter().enumerate().map(encode).collect::<Value>(),
         });
         // A liveness violation without a cycle stutters in its last state.
-        let is_liveness = matches!(self.kind, Kind::Eventually | Kind::LeadsTo);
+        let is_liveness = self.kind.is_liveness();
         let start = self.cycle_start.or(is_liveness.then_some(self.steps.len()));
         if let Some(start) = start.filter(|start| *start < states.len()) {
             trace["loop"] = start.into();

@@ -119,13 +119,15 @@ impl Matcher<'_> {
         let listed = model.listed(state);
         let texts: Vec<_> = listed
             .iter()
-            .map(|it| self.new_text(it, at).is_none())
+            .map(|it| self.new_text(state, it, at).is_none())
             .collect();
         let is_position = matches!(saved, RecordedAction::Position(_));
         // An action that the path has taken under the saved text still has that text, and is merely disabled here.
         let was_taken = |earlier: usize| {
             steps[earlier].text == steps[at].text
-                && self.new_text(&path.actions[earlier], earlier).is_none()
+                && self
+                    .new_text(&path.states[earlier], &path.actions[earlier], earlier)
+                    .is_none()
         };
         let may_be_renamed = is_position && !texts.contains(&true) && !(0..at).any(was_taken);
         let source = at
@@ -186,18 +188,23 @@ impl Matcher<'_> {
         states.position(|(state, saved)| !self.model.has_digest(state, saved))
     }
 
-    /// Returns the action's text, unless it is that of the saved step with this index.
-    pub(super) fn new_text(&self, action: &Action, at: usize) -> Option<String> {
+    /// Returns the text of an action in a state, unless it is that of the saved step with this index.
+    pub(super) fn new_text(&self, state: &State, action: &Action, at: usize) -> Option<String> {
         // Earlier releases escaped fewer characters.
         let saved = &readable::visible(&self.recorded.steps[at].text);
-        let text = readable::visible(&self.model.describe(action));
-        // The last step to a failure has the reason after its text.
-        let has_reason = self.recorded.is_failure() && saved.starts_with(&format!("{text} ("));
-        let is_reordered =
-            || text.len() == saved.len() && text.contains('{') && items(&text) == items(saved);
-        let is_same =
-            text == *saved || has_reason || is_former_text(action, &text, saved) || is_reordered();
-        (!is_same).then_some(text)
+        let is_saved = |text: &str| {
+            // The last step to a failure has the reason after its text.
+            let has_reason = self.recorded.is_failure() && saved.starts_with(&format!("{text} ("));
+            let is_reordered =
+                || text.len() == saved.len() && text.contains('{') && items(text) == items(saved);
+            text == saved || has_reason || is_former_text(action, text, saved) || is_reordered()
+        };
+        // The text of the action alone costs less, and earlier releases saved no other.
+        if is_saved(&readable::visible(&self.model.describe(action))) {
+            return None;
+        }
+        let text = readable::visible(&self.model.describe_step(state, action));
+        (!is_saved(&text)).then_some(text)
     }
 }
 

@@ -143,11 +143,11 @@ impl Path {
 
     /// Returns the path's steps in the format of a counterexample file.
     pub fn steps(&self, model: &Description<'_>, by_position: bool) -> Vec<Step> {
-        let steps = self.actions.iter().zip(&self.states[1..]);
-        let steps = steps.map(|(action, state)| Step {
+        let steps = self.actions.iter().zip(self.states.windows(2));
+        let steps = steps.map(|(action, states)| Step {
             action: model.encode(action, by_position),
-            text: readable::visible(&model.describe(action)),
-            state: model.digest(state),
+            text: readable::visible(&model.describe_step(&states[0], action)),
+            state: model.digest(&states[1]),
         });
         steps.collect()
     }

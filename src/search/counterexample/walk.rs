@@ -61,7 +61,7 @@ pub fn walk(model: &Description<'_>, beginning: usize, values: &[Value]) -> Resu
     })?;
     let enabled = model.enabled(path.last()).map(|(action, _)| Enabled {
         action: model.encode(&action, false),
-        text: readable::visible(&model.describe(&action)),
+        text: readable::visible(&model.describe_step(path.last(), &action)),
     });
     let violated =
         (0..model.properties.len()).filter(|at| path.violates_at(model, *at, values.len()));
@@ -165,7 +165,7 @@ pub fn explain_found(model: &Description<'_>, found: &Counterexample) -> Option<
     with_path(model, found, |matcher, path| {
         let mut explanation = explain_violation(matcher.model, path, found);
         for (at, step) in explanation.steps.iter_mut().enumerate() {
-            step.new_text = matcher.new_text(&path.actions[at], at);
+            step.new_text = matcher.new_text(&path.states[at], &path.actions[at], at);
         }
         Some(explanation)
     })
@@ -175,7 +175,7 @@ pub fn explain_found(model: &Description<'_>, found: &Counterexample) -> Option<
 pub fn has_saved_texts(model: &Description<'_>, found: &Counterexample) -> bool {
     let result = with_path(model, found, |matcher, path| {
         let mut steps = path.actions.iter().enumerate();
-        Some(steps.all(|(at, action)| matcher.new_text(action, at).is_none()))
+        Some(steps.all(|(at, action)| matcher.new_text(&path.states[at], action, at).is_none()))
     });
     result == Some(true)
 }

@@ -74,6 +74,12 @@ pub trait Checkable:
     /// Returns a one-line description of an action, for example `deliver {B1} a->b`.
     fn describe(&self, action: &Self::Action) -> String;
 
+    /// Returns a description that needs the state in which the action is taken, for example to name its arguments.
+    /// Counterexamples prefer it to [`Checkable::describe`].
+    fn describe_step(&self, _state: &Self::State, _action: &Self::Action) -> Option<String> {
+        None
+    }
+
     /// Returns the model's properties.
     fn claims(&self) -> Vec<Claim<Self>>;
 

@@ -113,6 +113,7 @@ pub trait Declared {
     fn knows(&self, kind: &str) -> bool;
     fn may_log(&self, kind: &str) -> bool;
     fn describe(&self, action: &dyn AnyValue) -> String;
+    fn describe_step(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<String>;
     fn encode(&self, action: &dyn AnyValue) -> serde_json::Result<Value>;
     fn decode(&self, action: &Value) -> serde_json::Result<Rc<dyn AnyValue>>;
     fn write_identity(&self, action: &dyn AnyValue, out: &mut Vec<u8>);
@@ -175,6 +176,10 @@ impl<M: Checkable> Declared for M {
 
     fn describe(&self, action: &dyn AnyValue) -> String {
         Checkable::describe(self, action.get())
+    }
+
+    fn describe_step(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<String> {
+        Checkable::describe_step(self, state.get(), action.get())
     }
 
     fn encode(&self, action: &dyn AnyValue) -> serde_json::Result<Value> {

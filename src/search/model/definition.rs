@@ -1,6 +1,7 @@
 //! The properties, fairness, parameters and symmetry that accompany a model.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use crate::omission::Omission;
 use crate::restriction::Restriction;
@@ -110,6 +111,19 @@ pub struct Premise<M: Model> {
     pub condition: Condition<M>,
 }
 
+/// The bound that turns each [`Quantity`] into the invariant that it stays below this value. With 0, it only measures.
+pub const BELOW: &str = "below";
+
+/// A number of each state, whose greatest value a run reports. It is evaluated as the invariant of the same name.
+#[derive(Clone)]
+pub struct Quantity {
+    pub name: &'static str,
+    /// The greatest value in the states that this process has checked.
+    pub greatest: Arc<AtomicU64>,
+    /// The value of [`BELOW`], which all quantities of a model share.
+    pub limit: Arc<AtomicU64>,
+}
+
 /// The command-line options that modify a model: bounds, symmetry, deadlock checking and property selection.
 #[derive(Clone, Default, PartialEq)]
 pub struct Settings {
@@ -139,6 +153,7 @@ pub struct Definition<M: Model> {
     /// only.
     pub transitions: Vec<(&'static str, TransitionFn<M>)>,
     pub premises: Vec<Premise<M>>,
+    pub quantities: Vec<Quantity>,
     pub restrictions: Vec<Restriction>,
     /// The omissions that are known before the check.
     pub omissions: Vec<Omission>,
@@ -239,6 +254,7 @@ impl<M: Model + 'static> Definition<M> {
             predicates: Vec::new(),
             transitions: Vec::new(),
             premises: Vec::new(),
+            quantities: Vec::new(),
             restrictions: Vec::new(),
             omissions: Vec::new(),
             allowed: Vec::new(),
@@ -338,6 +354,7 @@ impl<M: Model + 'static> Definition<M> {
         schema.omissions.clone_from(&self.omissions);
         schema.allowed = [&self.allowed[..], &settings.allowed].concat();
         schema.restrictions.clone_from(&self.restrictions);
+        schema.quantities.clone_from(&self.quantities);
         schema.limit_predicates(conditions.len());
         conditions
     }

@@ -142,9 +142,11 @@ impl<'a> Description<'a> {
                 expectations.push(match property.kind {
                     Kind::Always => Expectation::Always(bit),
                     Kind::Sometimes => Expectation::Sometimes(bit),
-                    Kind::Eventually if property.is_stable => Expectation::Stays(bit),
+                    Kind::EventuallyAlways => Expectation::Stays(bit),
                     Kind::Eventually => Expectation::LeadsTo(None, bit),
-                    Kind::LeadsTo => Expectation::LeadsTo(Some(bit), bit + 1),
+                    Kind::LeadsTo | Kind::AlwaysEventually => {
+                        Expectation::LeadsTo(Some(bit), bit + 1)
+                    }
                 });
             }
             bit += property.kind.predicates();

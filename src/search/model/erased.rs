@@ -48,6 +48,8 @@ pub trait DynModel: Send + Sync {
     /// Returns the bits of an actor model's predicates that do not declare their reads, and zero for any other model.
     fn memoizable_predicates(&self) -> u64;
     fn format_action(&self, action: &dyn AnyValue) -> String;
+    /// Returns the text of an action in the state that takes it, if the model has more to say than about the action.
+    fn format_step(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<String>;
     fn label(&self, state: &dyn AnyValue) -> Option<String>;
 
     /// Returns a property's description of its violation at the end of a path.

@@ -32,7 +32,8 @@ pub use checkable::NO_SYMMETRY;
 pub use declared::{Declared, Restore};
 pub use declared::{Tabling, Wanted};
 pub use definition::{
-    Condition, Definition, NO_DEADLOCK, Parameter, Premise, Settings, is_within, short_type_name,
+    BELOW, Condition, Definition, NO_DEADLOCK, Parameter, Premise, Quantity, Settings, is_within,
+    short_type_name,
 };
 pub use description::{
     BoundaryPolicy, COMPUTABLE, Description, Mode, Options, SYMMETRY_WITH_LIVENESS,

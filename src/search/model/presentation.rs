@@ -15,6 +15,7 @@ use super::mark::mark_of;
 use super::{Action, Description, State};
 use crate::digest::digest;
 use crate::invalid::{in_model, refuse};
+use crate::panics::catch_panic;
 use crate::readable;
 
 /// The JSON encoding of a stuttering step. It is a string because a number could encode a real action.
@@ -49,6 +50,14 @@ impl Description<'_> {
                 (Action::Fail(_), _) => "the actions cannot be computed".to_owned(),
             }
         })
+    }
+
+    /// Returns a one-line description of an action in the state that takes it.
+    pub fn describe_step(&self, state: &State, action: &Action) -> String {
+        let own = || self.model.format_step(state.value()?, action.value()?);
+        // The text may take the step, whose panic is reported as a violation.
+        let own = catch_panic(own).ok().flatten();
+        own.unwrap_or_else(|| self.describe(action))
     }
 
     /// Encodes an action for a saved counterexample: as JSON or, if it has none or `by_position` is set, as its index

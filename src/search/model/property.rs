@@ -145,12 +145,19 @@ pub enum Kind {
     Eventually,
     /// On every fair path, whenever the first predicate holds, the second holds then or later.
     LeadsTo,
+    /// On every fair path, the predicate eventually holds forever.
+    EventuallyAlways,
+    /// On every fair path, the predicate holds infinitely often.
+    AlwaysEventually,
 }
 
 impl Kind {
     /// Returns the number of predicates that a property of this kind has.
     pub(super) fn predicates(self) -> u32 {
-        if self == Kind::LeadsTo { 2 } else { 1 }
+        match self {
+            Kind::LeadsTo | Kind::AlwaysEventually => 2,
+            _ => 1,
+        }
     }
 
     /// Returns the kind's name in reports, such as `leads_to`.
@@ -160,12 +167,14 @@ impl Kind {
             Kind::Sometimes => "sometimes",
             Kind::Eventually => "eventually",
             Kind::LeadsTo => "leads_to",
+            Kind::EventuallyAlways => "eventually_always",
+            Kind::AlwaysEventually => "always_eventually",
         }
     }
 
     /// Returns whether this is a kind of liveness property, which is checked under fairness.
     pub fn is_liveness(self) -> bool {
-        matches!(self, Kind::Eventually | Kind::LeadsTo)
+        !matches!(self, Kind::Always | Kind::Sometimes)
     }
 }
 
@@ -209,8 +218,6 @@ pub fn is_comparison(statement: &str) -> bool {
 pub struct PropertyInfo {
     pub doc: Property,
     pub kind: Kind,
-    /// Whether an `eventually` property must hold forever from some point on (`<>[]p`).
-    pub is_stable: bool,
     /// Whether this `always` is an action property. Its predicate is then false in the source state of a violating
     /// transition.
     pub is_transition: bool,
@@ -242,7 +249,6 @@ impl PropertyInfo {
         PropertyInfo {
             doc,
             kind,
-            is_stable: false,
             is_transition: false,
             is_required: false,
             fairness: None,

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use super::declared::Declared;
 use super::{
-    Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo, Settings, is_comparison,
+    Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo, Quantity, Settings,
+    is_comparison,
 };
 use crate::diagnostics::Diagnostics;
 use crate::omission::Omission;
@@ -37,6 +38,7 @@ pub struct Schema {
     pub allowed: Vec<String>,
     /// The restrictions that were added through `Check`.
     pub restrictions: Vec<Restriction>,
+    pub quantities: Vec<Quantity>,
     pub(super) checks_deadlock: bool,
     /// The documentation of the properties, as `concord list` shows it.
     pub documented: Vec<Property>,

@@ -318,6 +318,29 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         self.model.get().format_action(action.get())
     }
 
+    fn format_step(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<String> {
+        if let Some(declared) = self.declared() {
+            return declared.describe_step(state, action);
+        }
+        let model = self.model.get();
+        let state = state.get::<M::State>();
+        let action = action.get::<M::Action>();
+        let step = model.format_step(state, action.clone())?;
+        if step.is_empty() || step.contains('\n') {
+            return None;
+        }
+        // The default of `format_step` is the `Debug` text of the next state, and that of `format_action` is the action's.
+        if step == format!("{:#?}", model.next_state(state, action.clone())?) {
+            return None;
+        }
+        let name = model.format_action(action);
+        if name == format!("{action:?}") {
+            Some(step)
+        } else {
+            Some(format!("{name}: {step}"))
+        }
+    }
+
     fn label(&self, state: &dyn AnyValue) -> Option<String> {
         match &self.definition.label {
             Some(label) => Some(in_model("`label`", || label(self.model.get(), state.get()))),

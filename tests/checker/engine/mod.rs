@@ -26,6 +26,7 @@ mod schema;
 mod soundness;
 mod two_phase;
 mod walks;
+mod wording;
 
 use std::collections::BTreeSet;
 

@@ -331,7 +331,7 @@ impl Recording {
             check = match property.kind {
                 Kind::Sometimes => continue,
                 Kind::Always => check.always(name, holds),
-                Kind::Eventually | Kind::LeadsTo => check.eventually_always(name, holds),
+                _ => check.eventually_always(name, holds),
             };
             check = check
                 .stated(property.doc.statement)

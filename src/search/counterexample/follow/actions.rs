@@ -63,7 +63,7 @@ pub fn follow(
 
 fn transitions(model: &Description<'_>, state: &State) -> Vec<Transition> {
     let transition = |(action, next)| Transition {
-        text: visible(&model.describe(&action)),
+        text: visible(&model.describe_step(state, &action)),
         action,
         next,
     };

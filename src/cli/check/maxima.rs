@@ -1,0 +1,61 @@
+//! Renders the greatest values of quantities, with the executions that reach them.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use concord_checker::engine::{Maximum, Run};
+use concord_search::readable::visible;
+
+use crate::text::{BOLD, Layout, WRITABLE, counted, explained, shell_word};
+
+/// Renders the maxima of these runs. Without a layout, each takes one line. `out` is the directory of saved files.
+pub(crate) fn text(runs: &[Run], layout: Option<Layout<'_>>, out: Option<&Path>) -> String {
+    let mut text = String::new();
+    for run in runs {
+        for maximum in &run.maxima {
+            let line = format!("{BOLD}{}{BOLD:#}: {}", run.name(), heading(maximum));
+            let Some(layout) = layout else {
+                writeln!(text, "{line}").expect(WRITABLE);
+                continue;
+            };
+            writeln!(text, "\n{line}").expect(WRITABLE);
+            text += &execution(maximum, layout);
+            if let Some((directory, file)) = out.zip(maximum.file.as_ref()) {
+                writeln!(text, "  saved in {}", shell_word(&directory.join(file))).expect(WRITABLE);
+            }
+        }
+    }
+    if layout.is_some() && !text.is_empty() {
+        text.push('\n');
+    }
+    text
+}
+
+fn heading(maximum: &Maximum) -> String {
+    let name = visible(maximum.name);
+    let extent = if maximum.is_exact {
+        "exact within the bounds"
+    } else {
+        "the greatest seen, not a bound"
+    };
+    format!("the maximum of {name} is {} ({extent})", maximum.value)
+}
+
+fn execution(maximum: &Maximum, layout: Layout<'_>) -> String {
+    let Some(mut saved) = maximum.execution.clone() else {
+        return match maximum.value {
+            0 => String::new(),
+            _ => "  a limit ended the search for its execution\n".to_owned(),
+        };
+    };
+    if let Some(explanation) = &mut saved.explanation {
+        // It describes an invariant, which the user has not asked for.
+        explanation.statement.clear();
+    }
+    let found = &saved.counterexample;
+    let steps = explained(found, saved.explanation.as_ref(), layout, None);
+    format!(
+        "  reached in {}\n{steps}",
+        counted(found.steps.len(), "step")
+    )
+}
