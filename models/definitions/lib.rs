@@ -15,20 +15,42 @@
 //! correct model, the same cycle is unfair and therefore violates nothing. A [`world`] has no such variant, because
 //! it may stop in any state that fairness does not rule out.
 
+#![cfg_attr(
+    not(feature = "all"),
+    allow(
+        dead_code,
+        unreachable_pub,
+        unused_imports,
+        unused_macros,
+        reason = "the subjects share their helpers"
+    )
+)]
+
+#[cfg(feature = "all")]
 mod assumptions;
+#[cfg(feature = "broadcast")]
 pub mod broadcast;
+#[cfg(feature = "catalog")]
 pub mod catalog;
+#[cfg(feature = "causal")]
 pub mod causal;
 mod comparisons;
+#[cfg(feature = "counter")]
 pub mod counter;
+#[cfg(feature = "all")]
 mod lockstep;
+#[cfg(feature = "all")]
 mod merkle;
+#[cfg(feature = "all")]
 mod mismatch;
 mod predicates;
+#[cfg(feature = "pullsync")]
 pub mod pullsync;
+#[cfg(feature = "all")]
 pub mod replay;
 mod rounds;
 mod shared;
+#[cfg(feature = "all")]
 pub mod stats;
 pub mod view;
 mod violation;

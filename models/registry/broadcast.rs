@@ -4,7 +4,7 @@ use concord_checker::registry::{NotExpressible, Subject, System};
 use concord_model_definitions::broadcast::{capacities, inbox, steps};
 use concord_model_definitions::replay;
 
-use crate::checking;
+use crate::systems::checking;
 
 /// The registry entry of the broadcaster system.
 pub const SYSTEM: System = System {

@@ -4,7 +4,7 @@ use concord_checker::registry::{NotExpressible, Subject, System};
 use concord_model_definitions::catalog::{nodes, route_table, walks};
 use concord_model_definitions::replay;
 
-use crate::checking;
+use crate::systems::checking;
 
 /// The catalog's entry in the registry.
 pub const SYSTEM: System = System {

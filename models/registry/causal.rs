@@ -4,7 +4,7 @@ use concord_checker::registry::{NotExpressible, Subject, System};
 use concord_model_definitions::causal::{buffer, reference, world};
 use concord_model_definitions::replay;
 
-use crate::{checking, checking_upstream, fixed_upstream, presets};
+use crate::systems::{checking, checking_upstream, fixed_upstream, presets};
 
 /// The OR-set that a history of messages must yield, with which the tests of nodes compare theirs.
 pub use concord_model_definitions::causal::oracle;

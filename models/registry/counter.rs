@@ -4,7 +4,7 @@ use concord_checker::registry::{NotExpressible, Subject, System};
 use concord_model_definitions::counter::{crdt, deltas, network, reference, world};
 use concord_model_definitions::replay;
 
-use crate::{checking, checking_upstream, fixed_upstream, presets};
+use crate::systems::{checking, checking_upstream, fixed_upstream, presets};
 
 /// The registry entry of the counter system.
 pub const SYSTEM: System = System {

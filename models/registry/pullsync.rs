@@ -4,7 +4,7 @@ use concord_checker::registry::{NotExpressible, Subject, System};
 use concord_model_definitions::pullsync::{intervals, world};
 use concord_model_definitions::replay;
 
-use crate::{checking, presets};
+use crate::systems::{checking, presets};
 
 /// Pullsync's entry in the registry.
 pub const SYSTEM: System = System {

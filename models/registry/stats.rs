@@ -3,7 +3,7 @@
 use concord_checker::registry::{NotExpressible, Subject, System};
 use concord_model_definitions::{replay, stats};
 
-use crate::{checking_upstream, fixed_upstream};
+use crate::systems::{checking_upstream, fixed_upstream};
 
 /// The registry entry of the tweet statistics system.
 pub const SYSTEM: System = System {

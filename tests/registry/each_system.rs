@@ -71,7 +71,7 @@ pub(crate) fn correct_models_hold_and_are_covered(system: &System) {
         for property in &run.properties {
             let wanted = match property.kind {
                 Kind::Sometimes => Verdict::Reached,
-                Kind::Always | Kind::Eventually | Kind::LeadsTo => Verdict::Holds,
+                _ => Verdict::Holds,
             };
             assert_eq!(property.verdict, wanted, "{} {}", run.name(), property.name);
         }

@@ -3,14 +3,17 @@
 //! The calls have the names of the specification: `Receive` queues a message from the network, `Next` takes a message
 //! from the queue or waits for one, and `Broadcast` publishes a message.
 
+#[cfg(feature = "all")]
 pub mod cases;
 mod causes;
 mod history;
+#[cfg(feature = "all")]
 pub mod inbox;
 mod oracle;
 mod properties;
 mod scenarios;
 mod state;
+#[cfg(feature = "all")]
 pub mod steps;
 mod text;
 mod threads;
@@ -21,6 +24,7 @@ pub mod walks;
 use std::num::NonZeroU64;
 
 use crate::view::{Broadcast, Observable};
+use crate::world::within;
 
 use concord_checker::Check;
 use concord_checker::registry::{Budget, Precompiled};
@@ -57,10 +61,58 @@ pub fn capacities() -> [Precompiled<impl Checkable>; 3] {
     ]
 }
 
-/// Returns the searched model to which users add invariants.
+/// The bounds of a user's search besides the capacity, each with its maximum.
+const WORKLOAD: [(&str, u64); 5] = [
+    ("pending", 4),
+    ("messages", 4),
+    ("consumers", 2),
+    ("publishers", 1),
+    ("cancellations", 1),
+];
+
+/// Returns the searched model to which users add properties.
 pub fn observed() -> Precompiled<impl Observable<Reading = Broadcast>> {
-    let check = |budget| Check::precompiled(capacity_two(budget));
+    let check = |_| {
+        let mut check = Check::precompiled(capacity_two(Budget::Quick));
+        for (index, (name, max)) in WORKLOAD.into_iter().enumerate() {
+            let set = move |threads: &mut Threads, to| {
+                let mut sizes = workload(threads);
+                sizes[index] = within(to, 0..=max)?;
+                *threads = with_workload(threads.capacity, sizes.map(|size| size as u8));
+                Ok(())
+            };
+            check = check.parameter_fn(name, move |threads| workload(threads)[index], set);
+        }
+        check.restriction("two threads share the messages")
+    };
     Precompiled::new("broadcast/search", check, Vec::new())
+}
+
+fn workload(threads: &Threads) -> [u64; WORKLOAD.len()] {
+    let bounds = threads.bounds();
+    WORKLOAD.map(|(name, _)| bounds[name].as_u64().expect("the bound is a number"))
+}
+
+/// Returns the threads of [`loops`] that these values of the [`WORKLOAD`] need.
+fn with_workload(capacity: NonZeroU64, sizes: [u8; WORKLOAD.len()]) -> Threads {
+    let [pending, messages, consumers, publishers, cancellations] = sizes;
+    let all = Vec::from_iter(1..=pending + messages);
+    let (pending, sent) = all.split_at(pending.into());
+    let senders = sent.split_at(sent.len().div_ceil(2));
+    let mut threads = loops(capacity, pending, senders.into());
+    let mut earlier_consumers = 0;
+    threads
+        .programs
+        .retain(|program| match program.calls.first() {
+            Some(Call::Next) => {
+                earlier_consumers += 1;
+                earlier_consumers <= consumers
+            }
+            Some(Call::Broadcast(_)) => publishers > 0,
+            Some(Call::Cancel) => cancellations > 0,
+            call => call.is_some(),
+        });
+    threads
 }
 
 const THREE: NonZeroU64 = NonZeroU64::new(3).expect("three is not zero");

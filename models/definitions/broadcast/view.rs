@@ -12,12 +12,13 @@ impl Observable for Threads {
     fn read(&self, process: &Process, nodes: &mut Reader<'_, Broadcast>) {
         let channel = process.core.channel();
         let taken = oracle::all(&process.history.events, Fate::Taken);
-        *nodes.node(0, Some(0)) = Broadcast {
+        let reading = Broadcast {
             capacity: channel.capacity(),
             waiting: channel.pending().copied().map(u32::from).collect(),
             delivered: taken.into_iter().map(u32::from).collect(),
             dropped: channel.counts().dropped,
         };
+        nodes.broadcaster(reading, channel.counts());
     }
 
     fn events(&self, process: &Process, action: &Action, events: &mut Events) {
@@ -29,5 +30,14 @@ impl Observable for Threads {
             Some(Call::Cancel) => events.at(0, Event::Cancel),
             _ => {}
         }
+    }
+
+    /// As in the walks, a thread finishes its call, but need not begin another one.
+    fn fair_group(&self, action: &Action) -> Option<(u64, &'static str)> {
+        let is_fair = matches!(
+            action,
+            Action::Receive(..) | Action::Next(..) | Action::Broadcast(_)
+        );
+        is_fair.then(|| (action.thread().into(), "step"))
     }
 }

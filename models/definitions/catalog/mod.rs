@@ -3,5 +3,6 @@
 pub(crate) mod display;
 pub mod nodes;
 mod oracle;
+#[cfg(feature = "all")]
 pub mod route_table;
 pub mod walks;

@@ -2,8 +2,11 @@
 //!
 //! Those in `world` check the current core, which nodes run, and `buffer` checks the plain type. The one in `reference` checks upstream's design.
 
+#[cfg(feature = "all")]
 pub mod buffer;
+#[cfg(feature = "all")]
 pub mod oracle;
+#[cfg(feature = "all")]
 pub mod reference;
 pub(crate) mod text;
 pub mod world;

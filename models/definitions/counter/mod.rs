@@ -3,10 +3,15 @@
 //! A *bump* is one increment or decrement. Each node adds its bumps to its own *sub-counters*, one per key, direction
 //! and generation, and a read sums all sub-counters.
 
+#[cfg(feature = "all")]
 pub mod crdt;
+#[cfg(feature = "all")]
 pub mod deltas;
 mod host;
+#[cfg(feature = "all")]
 pub mod network;
+#[cfg(feature = "all")]
 pub mod reference;
+#[cfg(feature = "all")]
 pub mod workload;
 pub mod world;

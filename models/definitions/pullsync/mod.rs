@@ -1,4 +1,5 @@
 //! Models of pullsync: a cluster that is searched and walked, and the interval set data structure.
 
+#[cfg(feature = "all")]
 pub mod intervals;
 pub mod world;

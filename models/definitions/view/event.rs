@@ -1,10 +1,14 @@
 //! The calls and faults that a view counts.
 
+use serde::{Deserialize, Serialize};
+
 /// A call or a fault. Each means the same in a subject's search and in its walks.
 ///
 /// A call counts when it is made, even if the node refuses it or fails before it answers. A step that makes several
 /// calls of one kind, such as the upload of four chunks, counts once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+///
+/// A fault of a disk also ends the process that runs on it, which does not count as a crash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Event {
     /// A client increments a counter.
@@ -44,8 +48,10 @@ pub enum Event {
     Damage,
     /// A store is set to fail a coming call, or to let another writer precede it.
     StoreError,
-    /// A connection breaks or stalls, or a message is lost, duplicated or forged.
+    /// A connection breaks or stalls, a link is cut, or a message is lost, duplicated or forged.
     NetworkFault,
+    /// A node stops for good, and its disk is gone. The last node never dies.
+    Death,
 }
 
 impl Event {
@@ -54,27 +60,11 @@ impl Event {
     pub fn is_fault(self) -> bool {
         self >= Event::Shutdown
     }
-
-    /// Returns the event that a searched model's budget of this name limits.
-    pub(super) fn of_bound(bound: &str) -> Self {
-        match bound {
-            "registrations" => Event::Register,
-            "closes" => Event::Shutdown,
-            "crashes" | "restarts" | "deaths" => Event::Crash,
-            "power_failures" => Event::PowerFailure,
-            "damages" => Event::Damage,
-            "copies" => Event::Copy,
-            "data_losses" => Event::DiskLoss,
-            "backups" | "restores" | "rollbacks" => Event::Restore,
-            "store_errors" => Event::StoreError,
-            _ => Event::NetworkFault,
-        }
-    }
 }
 
 /// The number of times that each event has occurred. The order is left out, because it would multiply the states.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Counts([u32; Event::NetworkFault as usize + 1]);
+pub(super) struct Counts([u32; Event::Death as usize + 1]);
 
 impl Counts {
     pub(super) fn of(&self, event: Event) -> u32 {
@@ -87,6 +77,21 @@ impl Counts {
 
     pub(super) fn add(&mut self, event: Event) {
         self.0[event as usize] += 1;
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct EventSet(Vec<Event>);
+
+impl EventSet {
+    pub(super) fn insert(&mut self, event: Event) {
+        if let Err(position) = self.0.binary_search(&event) {
+            self.0.insert(position, event);
+        }
+    }
+
+    pub(super) fn as_slice(&self) -> &[Event] {
+        &self.0
     }
 }
 
@@ -107,7 +112,7 @@ impl Events {
         self.occurred.push((event, None));
     }
 
-    /// Records that the action prepares a fault, which counts in a later step.
+    /// Records that the action prepares a fault, which counts in a later step. It is ruled out with that fault.
     pub(crate) fn arm(&mut self, event: Event) {
         self.armed = Some(event);
     }

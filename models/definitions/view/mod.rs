@@ -1,8 +1,8 @@
-//! The view of a built-in model, through which users add invariants without seeing its states.
+//! The view of a built-in model, through which users ask questions without seeing its states.
 
 mod event;
 pub mod model;
-mod readings;
+pub mod readings;
 
 use std::fmt::{self, Debug, Display};
 use std::hash::Hash;
@@ -11,20 +11,33 @@ use std::sync::Arc;
 
 use concord_checker::cluster::letter;
 use concord_search::model::Checkable;
-use event::Counts;
+use concord_search::readable::counted;
+use event::{Counts, EventSet};
 
 pub use event::{Event, Events};
-pub use readings::{Broadcast, Catalog, Causal, Counter, Pullsync};
+pub use readings::*;
 
-/// The state of a model as an invariant sees it.
+/// The state of a model as a property sees it.
 ///
 /// `R` is the subject's reading, such as [`Counter`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct View<R> {
     /// The nodes, which counterexamples call a, b, c and so on. Their number is fixed within one execution.
     pub nodes: Vec<Node<R>>,
+    in_flight: Vec<Message>,
+    is_connected: bool,
     counts: Counts,
-    previous: Option<Arc<View<R>>>,
+    /// The faults that have occurred or were prepared, including registrations and the cancellation.
+    involved: EventSet,
+    past: Past<R>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Past<R> {
+    Nothing,
+    Previous(Arc<View<R>>),
+    /// The goal of a liveness property is evaluated. It must also hold while the system stutters, which has no last step.
+    Withheld,
 }
 
 /// One node of a [`View`]. It dereferences to its reading, so `node.values` is a field of [`Counter`].
@@ -37,6 +50,40 @@ pub struct Node<R> {
     incarnation: Option<u64>,
     starts: u32,
     counts: Counts,
+    tally: Tally,
+    size: usize,
+}
+
+/// The answers and the messages of a node, across its restarts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Tally {
+    pub(crate) acknowledged: u32,
+    pub(crate) refused: u32,
+    pub(crate) sent: u32,
+}
+
+impl Tally {
+    pub(crate) fn answer(&mut self, is_acknowledged: bool) {
+        if is_acknowledged {
+            self.acknowledged += 1;
+        } else {
+            self.refused += 1;
+        }
+    }
+}
+
+/// A message between two nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Message {
+    /// The sender's position in [`View::nodes`].
+    pub from: usize,
+    /// The receiver's position in [`View::nodes`].
+    pub to: usize,
+    /// The type of the message, such as `merge` or `offer`.
+    pub kind: &'static str,
+    /// The number of counter entries, causal messages or chunks that it carries or offers.
+    pub items: usize,
 }
 
 impl<R> View<R> {
@@ -46,11 +93,25 @@ impl<R> View<R> {
     }
 
     /// Returns the view before the last step, or `None` in an initial state. That view has no previous one.
+    ///
+    /// # Panics
+    ///
+    /// In the goal of a liveness property, which must also hold when no step follows.
     pub fn previous(&self) -> Option<&Self> {
-        self.previous.as_deref()
+        match &self.past {
+            Past::Nothing => None,
+            Past::Previous(view) => Some(view),
+            Past::Withheld => {
+                panic!("the goal of a liveness property cannot read the previous view")
+            }
+        }
     }
 
     /// Returns each node before and after the last step, or nothing in an initial state.
+    ///
+    /// # Panics
+    ///
+    /// As [`View::previous`] does.
     pub fn before_and_after(&self) -> impl Iterator<Item = (&Node<R>, &Node<R>)> {
         let before = self.previous().into_iter().flat_map(|view| &view.nodes);
         before.zip(&self.nodes)
@@ -65,12 +126,35 @@ impl<R> View<R> {
     pub fn faults(&self) -> u32 {
         self.counts.faults()
     }
+
+    /// Returns the messages that are on their way. The catalog and the broadcaster have none.
+    pub fn in_flight(&self) -> &[Message] {
+        &self.in_flight
+    }
+
+    /// Returns the number of messages that all nodes have sent so far.
+    pub fn sent(&self) -> u32 {
+        self.nodes.iter().map(Node::sent).sum()
+    }
+
+    /// Returns whether every running node can reach every other one, directly or through running nodes.
+    ///
+    /// A cut link need never heal, and the death of a node can split a chain. A broken connection does not count,
+    /// because its ends connect again.
+    pub fn is_connected(&self) -> bool {
+        self.is_connected
+    }
 }
 
 impl<R> Node<R> {
     /// Returns whether the node is running. In most walks, nodes begin down.
     pub fn is_running(&self) -> bool {
         self.incarnation.is_some()
+    }
+
+    /// Returns whether the node and its disk are [gone for good](Event::Death).
+    pub fn has_died(&self) -> bool {
+        self.count(Event::Death) > 0
     }
 
     /// Returns how often the node has started. It also changes if a node stops and starts within one step.
@@ -83,6 +167,26 @@ impl<R> Node<R> {
     pub fn count(&self, event: Event) -> u32 {
         self.counts.of(event)
     }
+
+    /// Returns the number of calls that the node has answered with success.
+    pub fn acknowledged_calls(&self) -> u32 {
+        self.tally.acknowledged
+    }
+
+    /// Returns the number of calls that the node has answered with an error. A call that a crash ends gets no answer.
+    pub fn refused_calls(&self) -> u32 {
+        self.tally.refused
+    }
+
+    /// Returns the number of messages that the node has sent so far.
+    pub fn sent(&self) -> u32 {
+        self.tally.sent
+    }
+
+    /// Returns the number of records in the node's state. The subject's reading says what a record is.
+    pub fn size(&self) -> usize {
+        self.size
+    }
 }
 
 impl<R> Deref for Node<R> {
@@ -93,10 +197,26 @@ impl<R> Deref for Node<R> {
     }
 }
 
+impl<R: Display> Node<R> {
+    /// Returns the last reading as text, with the refused calls, which would otherwise look like lost ones.
+    fn text(&self) -> String {
+        match self.tally.refused {
+            0 => self.reading.to_string(),
+            count => format!(
+                "{}, refused {}",
+                self.reading,
+                counted(count as usize, "call")
+            ),
+        }
+    }
+}
+
 impl<R: Display> Display for Node<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_running() {
-            self.reading.fmt(f)
+            f.write_str(&self.text())
+        } else if self.has_died() {
+            f.write_str("dead")
         } else {
             f.write_str("down")
         }
@@ -112,7 +232,7 @@ impl<R: Clone + Debug + Default + Display + Eq + Hash + Send + Sync + 'static> R
 pub trait Observable: Checkable {
     type Reading: Reading;
 
-    /// Whether a violation of a built-in invariant ends an execution. Only such a model implements the last two methods.
+    /// Whether a violation of a built-in invariant ends an execution. Only such a model implements the last method.
     const ENDS_AT_VIOLATIONS: bool = false;
 
     /// Updates the reading of every node, in order.
@@ -121,9 +241,12 @@ pub trait Observable: Checkable {
     /// Lists the calls and faults of an enabled action.
     fn events(&self, state: &Self::State, action: &Self::Action, events: &mut Events);
 
-    /// Returns whether all nodes of an initial state run the current release, with its usual settings.
-    fn is_current(&self, _initial: &Self::State) -> bool {
-        true
+    /// Returns the weakly fair group of an action. Calls and faults have none.
+    fn fair_group(&self, action: &Self::Action) -> Option<(u64, &'static str)>;
+
+    /// Returns the node that answers a call in this step, and whether with success, unless the states count the answers.
+    fn answer(&self, _state: &Self::State, _action: &Self::Action) -> Option<(usize, bool)> {
+        None
     }
 
     /// Describes the violation of a built-in invariant that has ended the execution.
@@ -132,43 +255,79 @@ pub trait Observable: Checkable {
     }
 }
 
-/// The nodes of a view while a model updates them.
-pub struct Reader<'a, R>(&'a mut Vec<Node<R>>);
+/// A view while a model updates it.
+pub struct Reader<'a, R>(&'a mut View<R>);
 
 impl<R: Reading> Reader<'_, R> {
-    /// Records which process of a node runs, if any, and returns the node's last reading.
+    /// Records which process of a node runs, if any, and returns the node's last reading. This precedes all other
+    /// records of that node.
     pub(crate) fn node(&mut self, index: usize, incarnation: Option<u64>) -> &mut R {
-        if index == self.0.len() {
-            self.0.push(Node::default());
+        let nodes = &mut self.0.nodes;
+        if index == nodes.len() {
+            nodes.push(Node::default());
         }
-        let node = &mut self.0[index];
+        let node = &mut nodes[index];
         node.starts += u32::from(incarnation.is_some() && incarnation != node.incarnation);
         node.incarnation = incarnation;
         &mut node.reading
+    }
+
+    pub(crate) fn set_tally(&mut self, index: usize, tally: Tally) {
+        self.0.nodes[index].tally = tally;
+    }
+
+    pub(crate) fn set_size(&mut self, index: usize, size: usize) {
+        self.0.nodes[index].size = size;
+    }
+
+    pub(crate) fn add_message(&mut self, message: Message) {
+        self.0.in_flight.push(message);
+    }
+
+    /// Records between which nodes data can flow, after all nodes were recorded.
+    pub(crate) fn set_links(&mut self, flows: &dyn Fn(usize, usize) -> bool) {
+        let nodes = &self.0.nodes;
+        let running = Vec::from_iter((0..nodes.len()).filter(|node| nodes[*node].is_running()));
+        self.0.is_connected = running.iter().all(|source| {
+            let mut reached = vec![*source];
+            while let Some(next) = (running.iter())
+                .find(|to| !reached.contains(to) && reached.iter().any(|from| flows(*from, **to)))
+            {
+                reached.push(*next);
+            }
+            reached.len() == running.len()
+        });
     }
 }
 
 impl<R: Reading> View<R> {
     /// Returns the view of a state without a past.
     pub(crate) fn of<M: Observable<Reading = R>>(model: &M, state: &M::State) -> Self {
-        let mut nodes = Vec::new();
-        model.read(state, &mut Reader(&mut nodes));
-        View {
-            nodes,
+        let mut view = View {
+            nodes: Vec::new(),
+            in_flight: Vec::new(),
+            is_connected: true,
             counts: Counts::default(),
-            previous: None,
-        }
+            involved: EventSet::default(),
+            past: Past::Nothing,
+        };
+        model.read(state, &mut Reader(&mut view));
+        view
     }
 
     /// Returns the view after a step with these events, in which `read` finds the nodes.
     fn after(self: &Arc<Self>, events: &Events, read: &dyn Fn(&mut Reader<'_, R>)) -> Self {
-        let mut next = View {
-            previous: Some(Arc::clone(self)),
-            ..Self::clone(self)
-        };
-        read(&mut Reader(&mut next.nodes));
+        let mut next = Self::clone(self);
+        next.past = Past::Previous(Arc::clone(self));
+        next.in_flight.clear();
+        read(&mut Reader(&mut next));
         for (event, node) in events.occurred() {
             next.record(event, node);
+        }
+        for event in events.occurred_or_armed() {
+            if event.is_fault() || matches!(event, Event::Register | Event::Cancel) {
+                next.involved.insert(event);
+            }
         }
         for (index, before) in self.nodes.iter().enumerate() {
             // An armed fault has struck if a process ends in a step that has no fault of its own.

@@ -14,51 +14,107 @@ use concord_search::model::{Bound, Bounds, Checkable, Claim, Lane, Mark};
 use concord_search::panics::catch_panic;
 use concord_search::restriction::Restriction;
 use serde::{Serialize, Serializer};
-use serde_json::Value;
+use serde_json::{Value, json};
 use stateright::Model;
 
-use super::{Event, Events, Observable, View};
+use super::{Event, Events, Observable, Past, Reading, View};
 use crate::violation::joined;
 
 /// The property that fails if an execution ends early, because the user's properties then see less than they should.
 const BUILT_IN: &str = "built_in_invariants";
 
-type Predicate<R> = Arc<dyn Fn(&View<R>) -> bool + Send + Sync>;
+/// The field of a displayed state that lists the kinds of faults which have occurred or were prepared.
+pub const FAULTS: &str = "faults";
+
+/// A function of the view. A predicate returns 0 or 1.
+pub type Measure<R> = Arc<dyn Fn(&View<R>) -> u64 + Send + Sync>;
+pub type Explainer<R> = Arc<dyn Fn(&View<R>) -> String + Send + Sync>;
+
+#[derive(Clone)]
+pub enum Operator<R> {
+    Always,
+    Sometimes,
+    EventuallyAlways,
+    /// The property's predicate is the goal of this trigger.
+    LeadsTo(Measure<R>),
+    Maximize,
+}
+
+#[derive(Clone)]
+pub struct Property<R> {
+    pub name: &'static str,
+    pub operator: Operator<R>,
+    pub measure: Measure<R>,
+    pub explainer: Option<Explainer<R>>,
+}
+
+impl<R> Property<R> {
+    fn is_liveness(&self) -> bool {
+        matches!(
+            self.operator,
+            Operator::EventuallyAlways | Operator::LeadsTo(_)
+        )
+    }
+
+    fn evaluate(&self, measure: &Measure<R>, view: &View<R>) -> u64 {
+        // The checker would blame only the step that has created the view.
+        catch_panic(|| measure(view)).unwrap_or_else(|why| {
+            resume_unwind(Box::new(format!("in the property `{}`: {why}", self.name)))
+        })
+    }
+}
 
 /// A user's properties, and the events that are ruled out.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Properties<R> {
-    pub always: Vec<(&'static str, Predicate<R>)>,
-    pub sometimes: Vec<(&'static str, Predicate<R>)>,
+    pub all: Vec<Property<R>>,
     pub excluded: Vec<Event>,
     pub excludes_faults: bool,
+    /// The assumptions of the liveness properties, as a sentence without its full stop.
+    pub fairness: &'static str,
 }
 
 impl<R> Properties<R> {
-    fn evaluate(&self, view: &View<R>) -> Vec<bool> {
-        let all = self.always.iter().chain(&self.sometimes);
-        let evaluate = |(name, holds): &(&str, Predicate<R>)| {
-            // The checker would blame only the step that has created the view.
-            catch_panic(|| holds(view)).unwrap_or_else(|why| {
-                resume_unwind(Box::new(format!("in the property `{name}`: {why}")))
-            })
-        };
-        all.map(evaluate).collect()
+    /// Returns the value of each property's trigger, or else 0, and that of its measure. Drops the view's past.
+    fn evaluate(&self, view: &mut View<R>) -> Vec<[u64; 2]> {
+        let mut values = Vec::from_iter(self.all.iter().map(|property| match &property.operator {
+            Operator::LeadsTo(trigger) => [property.evaluate(trigger, view), 0],
+            Operator::EventuallyAlways => [0, 0],
+            _ => [0, property.evaluate(&property.measure, view)],
+        }));
+        view.past = Past::Withheld;
+        for (property, [_, goal]) in self.all.iter().zip(&mut values) {
+            if property.is_liveness() {
+                *goal = property.evaluate(&property.measure, view);
+            }
+        }
+        view.past = Past::Nothing;
+        values
     }
 
     fn has_exclusions(&self) -> bool {
         self.excludes_faults || !self.excluded.is_empty()
     }
 
-    fn excludes(&self, event: Event) -> bool {
+    pub fn excludes(&self, event: Event) -> bool {
         self.excludes_faults && event.is_fault() || self.excluded.contains(&event)
     }
 
-    fn restriction(&self) -> Option<String> {
+    /// Returns the restriction that names the excluded events, if there are any.
+    pub fn exclusion(&self) -> Option<Restriction> {
         let events = self.excluded.iter().map(|event| format!("{event:?}"));
         let faults = self.excludes_faults.then(|| "fault".to_owned());
         let names = joined(events.chain(faults), " or ");
-        self.has_exclusions().then(|| format!("no {names} occurs"))
+        self.has_exclusions()
+            .then(|| format!("no {names} occurs").into())
+    }
+
+    fn restrictions(&self) -> Vec<Restriction> {
+        let mut restrictions = Vec::from_iter(self.exclusion());
+        if self.all.iter().any(Property::is_liveness) {
+            restrictions.push(self.fairness.into());
+        }
+        restrictions
     }
 }
 
@@ -67,18 +123,40 @@ pub fn check<M: Observable>(
     check: Check<M>,
     properties: Properties<M::Reading>,
 ) -> Check<impl Checkable> {
-    let wrap = |inner| Observed {
-        inner,
-        properties: properties.clone(),
+    let wrap = |mut inner: M| {
+        let changeable = inner.changeable().iter().map(|(name, _)| *name).collect();
+        Observed {
+            inner,
+            changeable,
+            properties: properties.clone(),
+        }
     };
-    let mut check = check.wrapped(wrap, |model| &mut model.inner);
-    for (index, (name, _)) in properties.always.iter().enumerate() {
-        check = check
-            .always(name, move |_, state| state.values[index])
-            .explains_path(|_, states, _| explanation(states));
-    }
-    for (index, (name, _)) in (properties.always.len()..).zip(&properties.sometimes) {
-        check = check.sometimes(name, move |_, state| state.values[index]);
+    // Stuttering lets the calls and the faults end at any time.
+    let mut check = check
+        .wrapped(wrap, |model| &mut model.inner)
+        .may_stop()
+        .weakly_fair_in(|model, action| model.inner.fair_group(action));
+    for (index, property) in properties.all.iter().enumerate() {
+        let name = property.name;
+        let holds = move |_: &Observed<M>, state: &State<_, _>| state.values[index][1] > 0;
+        // The built-in invariant reports an execution that has ended early.
+        let is_met = move |model: &Observed<M>, state: &State<_, _>| {
+            holds(model, state) || model.inner.violation(&state.inner).is_some()
+        };
+        check = match property.operator {
+            Operator::Always => check.always(name, holds),
+            Operator::Sometimes => check.sometimes(name, holds),
+            Operator::EventuallyAlways => check.eventually_always(name, is_met),
+            Operator::LeadsTo(_) => {
+                check.leads_to(name, move |_, state| state.values[index][0] > 0, is_met)
+            }
+            Operator::Maximize => check.maximize(name, move |_, state| state.values[index][1]),
+        };
+        if property.is_liveness() {
+            check = check.stated(properties.fairness);
+        }
+        let explainer = property.explainer.clone();
+        check = check.explains_path(move |_, states, _| explanation(states, explainer.as_ref()));
     }
     if !M::ENDS_AT_VIOLATIONS {
         return check;
@@ -92,26 +170,36 @@ pub fn check<M: Observable>(
         .required()
 }
 
-/// Describes each node in the last state, with its earlier reading if the last step has changed it.
-fn explanation<S, R: super::Reading>(states: &[State<S, R>]) -> String {
-    let after = &states[states.len() - 1].view;
+/// Describes each node in the last state, with its earlier reading if the last step has changed it. The user's own
+/// explanation comes first.
+fn explanation<S, R: Reading>(states: &[State<S, R>], own: Option<&Explainer<R>>) -> String {
     let before = &states[states.len().saturating_sub(2)].view;
-    let mut lines = Vec::new();
+    let mut after = View::clone(&states[states.len() - 1].view);
+    if states.len() > 1 {
+        after.past = Past::Previous(Arc::clone(before));
+    }
+    let mut lines = Vec::from_iter(own.map(|explain| explain(&after)));
     for (index, (before, after)) in (0..).zip(before.nodes.iter().zip(&after.nodes)) {
-        let mut line = format!("{}: {}", letter(index), after.reading);
+        let mut line = format!("{}: {}", letter(index), after.text());
         if before.reading.to_string() != after.reading.to_string() {
             line += &format!(", previously {}", before.reading);
         }
         if !after.is_running() {
-            line += " (down)";
+            line += &format!(" ({after})");
         }
         lines.push(line);
+    }
+    if !after.is_connected {
+        lines.push("the running nodes cannot all reach each other".to_owned());
     }
     lines.join("\n")
 }
 
 struct Observed<M: Observable> {
     inner: M,
+    /// The names of the inner model's bounds that can be set. Its other entries only describe a workload, which
+    /// parameters replace.
+    changeable: Vec<&'static str>,
     properties: Properties<M::Reading>,
 }
 
@@ -119,8 +207,8 @@ struct Observed<M: Observable> {
 struct State<S, R> {
     inner: S,
     view: Arc<View<R>>,
-    /// The value of each property's predicate.
-    values: Vec<bool>,
+    /// The value of each property's trigger and measure.
+    values: Vec<[u64; 2]>,
 }
 
 impl<S: Debug, R> Debug for State<S, R> {
@@ -138,8 +226,7 @@ impl<S: Serialize, R> Serialize for State<S, R> {
 
 impl<M: Observable> Observed<M> {
     fn state(&self, inner: M::State, mut view: View<M::Reading>) -> State<M::State, M::Reading> {
-        let values = self.properties.evaluate(&view);
-        view.previous = None;
+        let values = self.properties.evaluate(&mut view);
         State {
             inner,
             view: Arc::new(view),
@@ -170,10 +257,8 @@ impl<M: Observable> Model for Observed<M> {
     fn init_states(&self) -> Vec<Self::State> {
         let mut states = Vec::new();
         for inner in self.inner.init_states() {
-            if self.inner.is_current(&inner) {
-                let view = View::of(&self.inner, &inner);
-                states.push(self.state(inner, view));
-            }
+            let view = View::of(&self.inner, &inner);
+            states.push(self.state(inner, view));
         }
         states
     }
@@ -191,17 +276,22 @@ impl<M: Observable> Model for Observed<M> {
         if self.is_excluded(&events) {
             return None;
         }
-        let inner = self.inner.next_state(&last.inner, action)?;
-        let view = last
+        let inner = self.inner.next_state(&last.inner, action.clone())?;
+        let mut view = last
             .view
             .after(&events, &|nodes| self.inner.read(&inner, nodes));
+        if let Some((node, is_acknowledged)) = self.inner.answer(&last.inner, &action) {
+            view.nodes[node].tally.answer(is_acknowledged);
+        }
         Some(self.state(inner, view))
     }
 }
 
 impl<M: Observable> Checkable for Observed<M> {
     fn bounds(&self) -> Bounds {
-        self.inner.bounds()
+        let mut bounds = self.inner.bounds();
+        bounds.retain(|name, _| self.changeable.contains(&name.as_str()));
+        bounds
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
@@ -220,25 +310,17 @@ impl<M: Observable> Checkable for Observed<M> {
         self.inner.knows(kind)
     }
 
-    /// Exclusions rule out kinds, and so does the absence of earlier releases.
+    /// Exclusions rule out kinds.
     fn is_optional(&self, _: &str) -> bool {
         true
     }
 
-    /// Keeps the faults that are not ruled out, so that a search warns if an exclusion has disabled one of them too.
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
-        let mut faults = self.inner.requested_faults();
-        faults.retain(|(bound, _)| !self.properties.excludes(Event::of_bound(bound)));
-        faults
+        self.inner.requested_faults()
     }
 
     fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction> {
-        let mut restrictions = Vec::from_iter(self.properties.restriction().map(Into::into));
-        let initial = self.inner.init_states();
-        if !initial.iter().all(|state| self.inner.is_current(state)) {
-            restrictions
-                .push("every node runs the current release, with its usual settings".into());
-        }
+        let mut restrictions = self.properties.restrictions();
         restrictions.extend(self.inner.restrictions(occurred));
         restrictions
     }
@@ -251,6 +333,19 @@ impl<M: Observable> Checkable for Observed<M> {
         self.inner.describe(action)
     }
 
+    fn describe_step(&self, state: &Self::State, action: &M::Action) -> Option<String> {
+        let text = self.inner.describe_step(&state.inner, action);
+        let refused = |state: &Self::State| {
+            let nodes = state.view.nodes.iter();
+            nodes.map(|node| node.tally.refused).sum::<u32>()
+        };
+        if refused(&self.next_state(state, action.clone())?) == refused(state) {
+            return text;
+        }
+        let text = text.unwrap_or_else(|| self.describe(action));
+        Some(format!("{text}, but the call is refused"))
+    }
+
     fn readable(&self, state: &Self::State) -> Value {
         self.inner.readable(&state.inner)
     }
@@ -260,6 +355,7 @@ impl<M: Observable> Checkable for Observed<M> {
         for (index, node) in (0..).zip(&state.view.nodes) {
             displayed[format!("view of {}", letter(index))] = node.to_string().into();
         }
+        displayed[FAULTS] = json!(state.view.involved.as_slice());
         displayed
     }
 

@@ -5,6 +5,7 @@
 
 mod model;
 pub(crate) mod preset;
+#[cfg(feature = "all")]
 pub(crate) mod sequences;
 pub mod walks;
 
@@ -48,6 +49,11 @@ pub(crate) trait World: Clone + Eq + Hash + Send + Sync + 'static {
     /// Returns the object that counterexamples display. It must tell the initial states apart.
     fn displayed(&self) -> Value;
 
+    /// Describes an action with the arguments that this state gives it, in a user's model.
+    fn describe(&self, _action: &Self::Action) -> Option<String> {
+        None
+    }
+
     /// Returns an action's event in a sequence diagram.
     fn mark(action: &Self::Action) -> Option<Mark>;
 
@@ -85,9 +91,25 @@ impl Requirement {
     }
 }
 
+/// Values of sizes and budgets, by name.
+type Values = &'static [(&'static str, u64)];
+
+/// The size by which a user's walks also take extreme values and unusual settings.
+const EXTREMES: &str = "extremes";
+
+/// The differences of a model for users' questions from a built-in one, which has neither flag.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Audience {
+    /// Whether the world records what its view needs, and offers each fault without another one before it.
+    pub(crate) is_observed: bool,
+    /// Whether the calls have only small, ordinary arguments.
+    pub(crate) is_ordinary: bool,
+}
+
 /// The sizes and the variant of one run.
 pub(crate) struct Setup {
     sizes: Vec<(Size, u64)>,
+    is_observed: bool,
     pub(crate) variant: Option<&'static str>,
     pub(crate) comparisons: Comparisons,
 }
@@ -97,6 +119,7 @@ impl Setup {
         let sizes = sizes.into_iter().map(|size| (size.clone(), size.default));
         Setup {
             sizes: sizes.collect(),
+            is_observed: false,
             variant: None,
             comparisons: Comparisons::default(),
         }
@@ -112,20 +135,42 @@ impl Setup {
         N::try_from(*value).expect("the range of the size fits its type")
     }
 
+    fn set(&mut self, values: Values) {
+        for (name, to) in values {
+            let size = self.sizes.iter_mut().find(|(size, _)| size.name == *name);
+            size.unwrap_or_else(|| panic!("`{name}` is not declared")).1 = *to;
+        }
+    }
+
+    pub(crate) fn audience(&self) -> Audience {
+        let mut sizes = self.sizes.iter();
+        let has_extremes = sizes.any(|(size, value)| size.name == EXTREMES && *value > 0);
+        Audience {
+            is_observed: self.is_observed,
+            is_ordinary: self.is_observed && !has_extremes,
+        }
+    }
+
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
         let mut bounds = Vec::new();
         for (Size { name, range, .. }, value) in &mut self.sizes {
             let set = move |to| {
-                if !range.contains(&to) {
-                    return Err(format!("expected {} to {}", range.start(), range.end()));
-                }
-                *value = to;
+                *value = within(to, range.clone())?;
                 Ok(())
             };
             bounds.push((*name, Bound::by(set)));
         }
         bounds.push(self.comparisons.bound());
         bounds
+    }
+}
+
+/// Returns the new value of a bound, or the error that it is outside its range.
+pub(crate) fn within(value: u64, range: RangeInclusive<u64>) -> Result<u64, String> {
+    if range.contains(&value) {
+        Ok(value)
+    } else {
+        Err(format!("expected {} to {}", range.start(), range.end()))
     }
 }
 

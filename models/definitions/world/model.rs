@@ -3,6 +3,7 @@
 use std::fmt::{self, Debug};
 
 use concord_checker::Check;
+use concord_checker::extension::CheckExtension as _;
 use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Mark};
 use concord_search::restriction::Restriction;
 use serde::{Serialize, Serializer};
@@ -23,7 +24,7 @@ pub(super) trait Schedule<W: World>: Send + Sync {
     /// Takes one of these actions with [`State::step`].
     fn step(&self, setup: &Setup, state: &mut State<W>, action: W::Action);
 
-    fn kinds(&self) -> Vec<&'static str>;
+    fn kinds(&self, setup: &Setup) -> Vec<&'static str>;
 
     /// Returns whether a check may leave some kinds of actions untaken.
     fn are_kinds_optional(&self) -> bool {
@@ -40,10 +41,8 @@ pub(super) trait Schedule<W: World>: Send + Sync {
         Vec::new()
     }
 
-    /// Implements [`Observable::is_current`].
-    fn is_current(&self, _initial: &W) -> bool {
-        true
-    }
+    /// Implements [`Observable::fair_group`].
+    fn fair_group(&self, action: &W::Action) -> Option<(u64, &'static str)>;
 }
 
 pub(super) struct Explored<W> {
@@ -52,7 +51,7 @@ pub(super) struct Explored<W> {
 }
 
 impl<W: World> Explored<W> {
-    /// Returns the check of the world's invariants and goals, and of these witnesses. It assumes no fairness yet.
+    /// Returns the check of the world's invariants and goals, and of these witnesses.
     pub(super) fn check(
         self,
         witnesses: &[(&'static str, &'static str)],
@@ -68,7 +67,9 @@ impl<W: World> Explored<W> {
             check.stated(requirement.statement)
         };
         // Stuttering lets the calls and the faults end at any time.
-        let mut check = Check::precompiled(self).may_stop();
+        let mut check = Check::precompiled(self)
+            .may_stop()
+            .weakly_fair_in(Self::fair_group);
         for invariant in W::INVARIANTS {
             check = check
                 .always(invariant.name, |_, state| {
@@ -195,7 +196,7 @@ impl<W: World> Checkable for Explored<W> {
     }
 
     fn kinds(&self) -> Vec<&'static str> {
-        self.schedule.kinds()
+        self.schedule.kinds(&self.setup)
     }
 
     fn kind_of(&self, action: &W::Action) -> &'static str {
@@ -223,6 +224,12 @@ impl<W: World> Checkable for Explored<W> {
 
     fn describe(&self, action: &W::Action) -> String {
         action.to_string()
+    }
+
+    fn describe_step(&self, state: &State<W>, action: &W::Action) -> Option<String> {
+        self.setup
+            .is_observed
+            .then(|| state.world.describe(action))?
     }
 
     fn readable(&self, state: &State<W>) -> Value {
@@ -259,8 +266,8 @@ impl<W: World> Observable for Explored<W> {
         state.world.events(action, events);
     }
 
-    fn is_current(&self, initial: &State<W>) -> bool {
-        self.schedule.is_current(&initial.world)
+    fn fair_group(&self, action: &W::Action) -> Option<(u64, &'static str)> {
+        self.schedule.fair_group(action)
     }
 
     fn violation(&self, state: &State<W>) -> Option<String> {

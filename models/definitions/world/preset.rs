@@ -14,7 +14,7 @@ use concord_checker::Check;
 use concord_checker::registry::{Budget, Precompiled, Variant, VariantOf};
 
 use super::model::{Explored, Schedule, State};
-use super::{Requirement, Setup, Size, World};
+use super::{Requirement, Setup, Size, Values, World};
 use crate::view::Observable;
 
 /// The budgets of every world. Those of its [faults](Searched::FAULTS) follow in [`Progress::left`].
@@ -28,8 +28,8 @@ const MAX_BUDGETS: usize = 28;
 /// The number of protocol steps in a row from which an exchange counts as endless.
 const MAX_STEPS: u16 = 400;
 
-/// Values of sizes and budgets, by name.
-type Values = &'static [(&'static str, u64)];
+/// The name of a budget of faults, with the kinds that spend it.
+type FaultBudget = (&'static str, &'static [&'static str]);
 
 /// A world whose `Eq` and `Hash` cover its whole state, and nothing that only tells the paths to a state apart.
 pub(crate) trait Searched: World {
@@ -39,8 +39,9 @@ pub(crate) trait Searched: World {
     const PROTOCOL: &'static [&'static str];
     /// The kinds of the calls.
     const CALLS: &'static [&'static str];
-    /// The name of each budget of faults, with the kinds that spend it.
-    const FAULTS: &'static [(&'static str, &'static [&'static str])];
+    const FAULTS: &'static [FaultBudget];
+    /// The further faults of a user's search.
+    const OBSERVED_FAULTS: &'static [FaultBudget] = &[];
     /// Like [`World::WITNESSES`], for situations that a preset reaches but the walks need not.
     const RARE_WITNESSES: &'static [(&'static str, &'static str)] = &[];
 
@@ -73,6 +74,7 @@ pub(crate) struct Preset<W: World> {
     /// Each witness, with the properties that it shows not to hold vacuously.
     witnesses: Vec<(&'static str, &'static [Requirement])>,
     variants: Vec<(Variant, Values)>,
+    is_observed: bool,
 }
 
 impl<W: Searched> Preset<W> {
@@ -88,6 +90,7 @@ impl<W: Searched> Preset<W> {
             restrictions: Vec::new(),
             witnesses: Vec::new(),
             variants: Vec::new(),
+            is_observed: false,
         }
     }
 
@@ -134,6 +137,14 @@ impl<W: Searched> Preset<W> {
         self
     }
 
+    /// Returns the registry entry of a model to which users add properties.
+    pub(crate) fn observed(
+        mut self,
+    ) -> Precompiled<impl Observable<Reading = W::Reading> + use<W>> {
+        self.is_observed = true;
+        self.model().1
+    }
+
     /// Returns the summary and the registry entry.
     pub(crate) fn model(
         self,
@@ -144,7 +155,7 @@ impl<W: Searched> Preset<W> {
         let variants = Vec::from_iter(self.variants.iter().map(|&(variant, bounds)| {
             VariantOf::new(variant, move |model: &mut Explored<W>| {
                 model.setup.variant = Some(variant.name);
-                set(&mut model.setup, bounds);
+                model.setup.set(bounds);
             })
         }));
         let preset = Arc::new(self);
@@ -163,9 +174,10 @@ impl<W: Searched> Preset<W> {
             range: 0..=u8::MAX.into(),
         });
         let mut setup = Setup::new(W::BOUNDS.iter().cloned().chain(budgets));
-        set(&mut setup, self.bounds);
+        setup.is_observed = self.is_observed;
+        setup.set(self.bounds);
         if budget == Budget::Full {
-            set(&mut setup, self.full);
+            setup.set(self.full);
         }
         let witnesses = Vec::from_iter(self.witnesses.iter().map(|(name, _)| {
             let mut all = W::WITNESSES.iter().chain(W::RARE_WITNESSES);
@@ -195,12 +207,6 @@ impl<W: Searched> Preset<W> {
                     next.unwrap_or_default()
                 )
             })
-            .weakly_fair_by(|action| {
-                let kind = W::kind(action);
-                W::PROTOCOL
-                    .contains(&kind)
-                    .then(|| (W::fair_group(action), kind))
-            })
     }
 
     fn limits_preemptions(&self) -> bool {
@@ -209,22 +215,27 @@ impl<W: Searched> Preset<W> {
             .any(|(name, _)| *name == COMMON[PREEMPTIONS])
     }
 
+    fn faults(&self) -> impl Iterator<Item = &'static FaultBudget> {
+        let further = W::OBSERVED_FAULTS.iter().filter(|_| self.is_observed);
+        W::FAULTS.iter().chain(further)
+    }
+
+    fn fault_kinds(&self) -> Vec<&'static str> {
+        self.faults()
+            .flat_map(|(_, kinds)| *kinds)
+            .copied()
+            .collect()
+    }
+
     /// Returns the index and the name of each budget.
     fn budgets(&self) -> impl Iterator<Item = (usize, &'static str)> {
-        const { assert!(COMMON.len() + W::FAULTS.len() <= MAX_BUDGETS) };
+        const { assert!(COMMON.len() + W::FAULTS.len() + W::OBSERVED_FAULTS.len() <= MAX_BUDGETS) };
         let names = COMMON
             .into_iter()
-            .chain(W::FAULTS.iter().map(|(name, _)| *name));
+            .chain(self.faults().map(|(name, _)| *name));
         names
             .enumerate()
             .filter(|(index, _)| *index != PREEMPTIONS || self.limits_preemptions())
-    }
-}
-
-fn set(setup: &mut Setup, values: Values) {
-    for (name, to) in values {
-        let size = setup.sizes.iter_mut().find(|(size, _)| size.name == *name);
-        size.unwrap_or_else(|| panic!("`{name}` is not declared")).1 = *to;
     }
 }
 
@@ -298,9 +309,8 @@ impl Progress {
         if W::CALLS.contains(&kind) {
             return [CALLS, EVENTS].into_iter().find(has_some);
         }
-        let own = W::FAULTS
-            .iter()
-            .position(|(_, kinds)| kinds.contains(&kind));
+        let mut faults = W::FAULTS.iter().chain(W::OBSERVED_FAULTS);
+        let own = faults.position(|(_, kinds)| kinds.contains(&kind));
         let own = own.unwrap_or_else(|| panic!("`{kind}` has no budget"));
         [COMMON.len() + own, FAULTS, EVENTS]
             .into_iter()
@@ -357,7 +367,8 @@ impl<W: Searched> Schedule<W> for Arc<Preset<W>> {
             return;
         }
         if self.limits_preemptions() && progress.left[PREEMPTIONS] == 0 {
-            actions.extend(default_step(world, true));
+            // A user's properties must see every state.
+            actions.extend(default_step(world, !self.is_observed));
         } else {
             world.protocol(false, actions);
         }
@@ -402,8 +413,14 @@ impl<W: Searched> Schedule<W> for Arc<Preset<W>> {
             .retain(|reached| self.witnesses.iter().any(|(name, _)| name == reached));
     }
 
-    fn kinds(&self) -> Vec<&'static str> {
-        [W::CALLS, W::PROTOCOL, &fault_kinds::<W>()].concat()
+    fn kinds(&self, _: &Setup) -> Vec<&'static str> {
+        [W::CALLS, W::PROTOCOL, &self.fault_kinds()].concat()
+    }
+
+    fn fair_group(&self, action: &W::Action) -> Option<(u64, &'static str)> {
+        let kind = W::kind(action);
+        let group = W::fair_group(action).map_or(u64::MAX, u64::from);
+        W::PROTOCOL.contains(&kind).then_some((group, kind))
     }
 
     /// The budgets and the witnesses say what must occur.
@@ -412,10 +429,8 @@ impl<W: Searched> Schedule<W> for Arc<Preset<W>> {
     }
 
     fn requested_faults(&self, setup: &Setup) -> Vec<(&'static str, Vec<&'static str>)> {
-        let own = W::FAULTS
-            .iter()
-            .map(|(name, kinds)| (*name, kinds.to_vec()));
-        let all = own.chain([(COMMON[FAULTS], fault_kinds::<W>())]);
+        let own = self.faults().map(|(name, kinds)| (*name, kinds.to_vec()));
+        let all = own.chain([(COMMON[FAULTS], self.fault_kinds())]);
         all.filter(|(name, _)| setup.size::<u8>(name) > 0).collect()
     }
 
@@ -433,12 +448,4 @@ impl<W: Searched> Schedule<W> for Arc<Preset<W>> {
         }
         restrictions
     }
-}
-
-fn fault_kinds<W: Searched>() -> Vec<&'static str> {
-    W::FAULTS
-        .iter()
-        .flat_map(|(_, kinds)| *kinds)
-        .copied()
-        .collect()
 }

@@ -52,7 +52,11 @@ impl<W: Sequenced> Schedule<W> for Sequences<W> {
         state.step(setup, action);
     }
 
-    fn kinds(&self) -> Vec<&'static str> {
+    fn kinds(&self, _: &Setup) -> Vec<&'static str> {
         W::KINDS.to_vec()
+    }
+
+    fn fair_group(&self, _: &W::Action) -> Option<(u64, &'static str)> {
+        None
     }
 }

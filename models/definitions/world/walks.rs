@@ -11,7 +11,7 @@ use concord_search::model::Checkable;
 use foldhash::quality::FixedState;
 
 use super::model::{Explored, Schedule, State};
-use super::{Setup, Size, World};
+use super::{EXTREMES, Setup, Size, Values, World};
 use crate::view::Observable;
 
 /// A world that `check` samples.
@@ -26,6 +26,10 @@ pub(crate) trait Walked: World {
     const KINDS: &'static [(&'static str, u32)];
     /// The seeded bugs, which [`Setup::variant`] selects.
     const VARIANTS: &'static [Variant];
+    /// The restriction of a user's walks that the size `extremes` lifts, if the world has extreme values.
+    const ORDINARY: Option<&'static str> = None;
+    /// The sizes that have another default in a user's walks.
+    const OBSERVED_SIZES: Values = &[];
 
     /// Returns the configurations that a walk can start from, smallest first.
     fn initial(setup: &Setup) -> Vec<Self>;
@@ -33,8 +37,10 @@ pub(crate) trait Walked: World {
     /// Appends the enabled actions.
     fn actions(&self, actions: &mut Vec<Self::Action>);
 
-    /// Implements [`Observable::is_current`].
-    fn is_current(&self) -> bool;
+    /// Returns the kinds of a user's walks with their weights. A later entry replaces an earlier one.
+    fn observed_kinds() -> &'static [(&'static str, u32)] {
+        Self::KINDS
+    }
 }
 
 /// A hash of a configuration and of all steps since, which identifies a world whose cores cannot be compared.
@@ -66,20 +72,35 @@ pub(crate) fn model<W: Walked>() -> Sample<impl Observable<Reading = W::Reading>
             model.setup.variant = Some(variant.name);
         })
     });
+    let check = |_| check(Setup::new(W::SIZES.iter().cloned()));
     Sample {
-        model: Precompiled::new(W::NAME, |_| check(), variants.collect()),
+        model: Precompiled::new(W::NAME, check, variants.collect()),
         walks: Walks::new(0, W::WALKS, W::DEPTH).weighted(W::KINDS),
     }
 }
 
-fn check<W: Walked>() -> Check<Explored<W>> {
-    let model = Explored::<W> {
-        setup: Setup::new(W::SIZES.iter().cloned()),
-        schedule: Box::new(Unrestricted),
+/// Returns the sampled model for `W` to which users add properties.
+pub(crate) fn observed<W: Walked>() -> Sample<impl Observable<Reading = W::Reading>> {
+    let check = |_| {
+        let extremes = W::ORDINARY.map(|_| Size {
+            name: EXTREMES,
+            default: 0,
+            range: 0..=1,
+        });
+        let mut setup = Setup::new(W::SIZES.iter().cloned().chain(extremes));
+        setup.is_observed = true;
+        setup.set(W::OBSERVED_SIZES);
+        check::<W>(setup)
     };
-    model
-        .check(W::WITNESSES, &|_| None)
-        .weakly_fair_by(|action| Some((W::fair_group(action)?, W::kind(action))))
+    Sample {
+        model: Precompiled::new(W::NAME, check, Vec::new()),
+        walks: Walks::new(0, W::WALKS, W::DEPTH).weighted(W::observed_kinds()),
+    }
+}
+
+fn check<W: Walked>(setup: Setup) -> Check<Explored<W>> {
+    let schedule = Box::new(Unrestricted);
+    Explored::<W> { setup, schedule }.check(W::WITNESSES, &|_| None)
 }
 
 /// The schedule that allows every enabled action.
@@ -99,11 +120,27 @@ impl<W: Walked> Schedule<W> for Unrestricted {
         state.step(setup, action);
     }
 
-    fn kinds(&self) -> Vec<&'static str> {
-        W::KINDS.iter().map(|(kind, _)| *kind).collect()
+    fn kinds(&self, setup: &Setup) -> Vec<&'static str> {
+        let weights = if setup.is_observed {
+            W::observed_kinds()
+        } else {
+            W::KINDS
+        };
+        let mut kinds = Vec::new();
+        for (kind, _) in weights {
+            if !kinds.contains(kind) {
+                kinds.push(kind);
+            }
+        }
+        kinds
     }
 
-    fn is_current(&self, initial: &W) -> bool {
-        initial.is_current()
+    fn restrictions(&self, setup: &Setup) -> Vec<String> {
+        let ordinary = W::ORDINARY.filter(|_| setup.audience().is_ordinary);
+        Vec::from_iter(ordinary.map(|text| format!("{text} (`{EXTREMES}=1` lifts this)")))
+    }
+
+    fn fair_group(&self, action: &W::Action) -> Option<(u64, &'static str)> {
+        Some((W::fair_group(action)?.into(), W::kind(action)))
     }
 }

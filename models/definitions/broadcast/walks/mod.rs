@@ -31,6 +31,12 @@ pub fn model() -> Sample<impl Observable<Reading = Broadcast>> {
     walks::model::<Process>()
 }
 
+/// Returns the sampled model to which users add properties.
+#[inline]
+pub fn observed_walks() -> Sample<impl Observable<Reading = Broadcast>> {
+    walks::observed::<Process>()
+}
+
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Process {
     core: State<u32>,
@@ -225,10 +231,6 @@ impl Walked for Process {
                 actions.push(advance(None));
             }
         }
-    }
-
-    fn is_current(&self) -> bool {
-        true
     }
 }
 

@@ -6,12 +6,13 @@ use crate::view::{Broadcast, Event, Events, Reader};
 
 pub(super) fn read(process: &Process, nodes: &mut Reader<'_, Broadcast>) {
     let channel = process.core.channel();
-    *nodes.node(0, Some(0)) = Broadcast {
+    let reading = Broadcast {
         capacity: channel.capacity(),
         waiting: channel.pending().copied().collect(),
         delivered: process.queue.taken.to_vec(),
         dropped: channel.counts().dropped,
     };
+    nodes.broadcaster(reading, channel.counts());
 }
 
 pub(super) fn events(action: Action, events: &mut Events) {

@@ -6,6 +6,7 @@ use concord_checker::registry::{Budget, Precompiled};
 use concord_search::model::Checkable;
 
 use crate::view::{Catalog, Observable};
+use crate::world::within;
 
 use super::properties::properties;
 use super::workload::{Client, Edit, Write};
@@ -35,18 +36,49 @@ pub fn models() -> Vec<Precompiled<impl Checkable>> {
     ]
 }
 
-/// Returns the searched model to which users add invariants.
+/// The calls of a user's search, of which the bound `edits` selects the first ones. Each has a client of its own.
+const EDITS: [Edit; 6] = [
+    Edit::Move("a", 2),
+    Edit::Split("b"),
+    Edit::Move("a", 3),
+    Edit::Split("c"),
+    Edit::Merge,
+    Edit::Move("b", 4),
+];
+const MAX_NODES: u64 = 5;
+
+/// Returns the searched model to which users add properties.
 pub fn observed() -> Precompiled<impl Observable<Reading = Catalog>> {
     let check = |_| {
         let mut model = nodes(2, Level::Two, &[]);
-        model.clients = vec![
-            client(0, &[Edit::Move("a", 2)]),
-            client(1, &[Edit::Split("b")]),
-        ];
         model.crashes = 1;
+        set_workload(&mut model, 2, 2);
+        let set_nodes = |model: &mut Nodes, to| {
+            let count = within(to, 1..=MAX_NODES)?;
+            set_workload(model, count as usize, model.clients.len());
+            Ok(())
+        };
+        let set_edits = |model: &mut Nodes, to| {
+            let count = within(to, 0..=EDITS.len() as u64)?;
+            set_workload(model, model.defaults.len(), count as usize);
+            Ok(())
+        };
         Check::precompiled(model)
+            .parameter_fn("nodes", |model| model.defaults.len() as u64, set_nodes)
+            .parameter_fn("edits", |model| model.clients.len() as u64, set_edits)
+            .restriction("the nodes have bootstrapped at the start, and have strict settings with the delta log")
     };
     Precompiled::new("catalog/search", check, Vec::new())
+}
+
+/// Gives the nodes the first of the [`EDITS`] in turn.
+fn set_workload(model: &mut Nodes, nodes: usize, edits: usize) {
+    model.defaults = vec![true; nodes];
+    model.watchers = vec![true; nodes];
+    let assigned = (0..nodes as u8).cycle().zip(&EDITS[..edits]);
+    model.clients = assigned
+        .map(|(node, edit)| client(node, &[*edit]))
+        .collect();
 }
 
 /// Returns a model of `count` bootstrapped nodes, with watchers and without clients.

@@ -364,7 +364,7 @@ fn witnesses() -> Vec<Stated<Nodes>> {
 }
 
 /// Weak fairness for the steps that nodes take without a client.
-const FAIR: Fairness = Fairness {
+pub(super) const FAIR: Fairness = Fairness {
     weak: &["start", "bootstrap", "tick", "step"],
     strong: &[],
 };

@@ -1,7 +1,11 @@
 //! The view of nodes on one store.
 
+use concord_catalog::machine::{Input, Output};
+use concord_search::model::Checkable as _;
+
+use super::properties::FAIR;
 use super::workload::Edit;
-use super::{Action, Cluster, Nodes};
+use super::{Action, CLIENTS, Cluster, Nodes, Stage, feed};
 use crate::view::{Catalog, Event, Events, Observable, Reader};
 
 impl Observable for Nodes {
@@ -24,8 +28,36 @@ impl Observable for Nodes {
             }
             Action::Register => events.at(0, Event::Register),
             Action::Crash(node) => events.at(node.into(), Event::Crash),
+            Action::Checkpoint => events.arm(Event::Restore),
             Action::Rollback => events.elsewhere(Event::Restore),
             _ => {}
+        }
+    }
+
+    fn fair_group(&self, action: &Action) -> Option<(u64, &'static str)> {
+        let kind = self.kind_of(action);
+        FAIR.weak
+            .contains(&kind)
+            .then(|| (self.instance_of(action), kind))
+    }
+
+    fn answer(&self, state: &Cluster, action: &Action) -> Option<(usize, bool)> {
+        let (node, task, call) = match *action {
+            Action::Edit(client, _) => {
+                let node = self.clients[usize::from(client)].node;
+                (node, CLIENTS + client, self.edit_call(state, client))
+            }
+            Action::Step(node, task, Stage::Commit | Stage::Adopt) => (node, task, None),
+            _ => return None,
+        };
+        // The state keeps no result, so a copy takes the step again.
+        let mut copy = state.clone();
+        if let Some(call) = call {
+            feed(&mut copy, Input::Begin { node, task, call });
+        }
+        match feed(&mut copy, Input::Advance { node, task })? {
+            Output::Done { result, .. } => Some((node.into(), result.is_ok())),
+            _ => None,
         }
     }
 }

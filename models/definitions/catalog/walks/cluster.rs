@@ -24,7 +24,8 @@ use super::reference::store::{PlainStore, Record};
 use super::reference::task::Stage;
 use super::summary::KnownTable;
 use crate::catalog::display;
-use crate::world::{Witnessed, require};
+use crate::view::Tally;
+use crate::world::{Audience, Witnessed, require};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Config {
@@ -35,6 +36,7 @@ pub(super) struct Config {
     pub(super) hazards: Hazards,
     /// The admission of the reference, which only a variant gives another one than the core.
     pub(super) admission: Admission,
+    pub(super) audience: Audience,
 }
 
 /// The hazards of spec 14.2 that occur. They void most guarantees, but the reference still determines each result.
@@ -51,6 +53,11 @@ pub(super) enum Hazards {
 impl Config {
     pub(super) fn has_hazards(&self) -> bool {
         self.hazards != Hazards::None
+    }
+
+    /// Returns whether writes and compactions can stop the catalog. A user's view has no event for that.
+    pub(super) fn has_hazardous_clients(&self) -> bool {
+        self.has_hazards() && !self.audience.is_observed
     }
 
     /// Returns whether only saves and splits change the catalog, so that each version names one table.
@@ -90,6 +97,8 @@ pub(super) struct Cluster {
     pub(super) known: Option<KnownTable>,
     pub(super) last_call: Option<Call>,
     pub(super) witnessed: Witnessed,
+    /// Each node's answers to the saves and the splits that ran as tasks.
+    pub(super) tallies: Vec<Tally>,
     /// Whether a step omits the comparison of all records, which a later step will make.
     pub(super) defers_records: bool,
     /// The edits of the next save, each with its seed.
@@ -126,6 +135,7 @@ impl Cluster {
             known: None,
             last_call: None,
             witnessed: Witnessed::default(),
+            tallies: vec![Tally::default(); config.nodes.into()],
             defers_records: false,
             draft: Vec::new(),
             seed: 0,
@@ -288,9 +298,15 @@ impl Cluster {
 
     fn start(&mut self, node: u8, random: &mut Generator) -> Checked {
         let default_route = !random.one_in(3);
+        // In a user's model, only a step with the event `Split` or `Register` gives an engine a route of its own.
+        let has_own_routes = !self.config.audience.is_observed;
         let threshold = random.pick(&[0, 1, 2, 2, 3]);
-        self.start_engine(node, default_route, threshold);
-        if !default_route {
+        self.start_engine(
+            node,
+            default_route,
+            if has_own_routes { threshold } else { 0 },
+        );
+        if !default_route && has_own_routes {
             for _ in 0..random.below(4) {
                 self.register(node, random)?;
             }

@@ -75,7 +75,7 @@ impl Cluster {
 
     pub(super) fn write_user_keys(&mut self, random: &mut Generator) -> Checked {
         let next = self.next_ts();
-        let is_last = self.config.has_hazards() && random.one_in(80);
+        let is_last = self.config.has_hazardous_clients() && random.one_in(80);
         let ts = if is_last {
             u64::MAX - 1
         } else {
@@ -111,7 +111,7 @@ impl Cluster {
 
     pub(super) fn compact(&mut self, random: &mut Generator) -> Checked {
         // A compaction past the newest commit stops the catalog until a client writes (H12).
-        let is_excessive = self.config.has_hazards() && random.one_in(4);
+        let is_excessive = self.config.has_hazardous_clients() && random.one_in(4);
         let last_ts = self.core_ts();
         let min_ts = random.near(&[last_ts, last_ts / 2]);
         self.compact_to(if is_excessive {
@@ -143,6 +143,7 @@ impl Cluster {
     pub(super) fn skip_versions(&mut self, random: &mut Generator) -> Checked {
         let floor = durable::delta_floor(self.core.store(), self.core_ts()).unwrap_or(0);
         let distance = match random.below(40) {
+            _ if self.config.audience.is_ordinary => 0,
             0 => 2 * WINDOW,
             1..=8 => 0,
             _ => WINDOW,
@@ -208,9 +209,14 @@ impl Cluster {
         let edit = random.pick(&[Edit::Change, Edit::Change, Edit::Divide, Edit::Invalidate]);
         random.edit(edit, &mut routes, self.next_id);
         let route = Record::route(&routes[0], random.pick(&[level, level, 1, 2, 3]));
+        let extreme = if self.config.audience.is_ordinary {
+            version
+        } else {
+            u64::MAX
+        };
         match random.below(if level == 1 { 8 } else { 12 }) {
-            0 => Record::number(VERSION.into(), random.near(&[version, version, u64::MAX])),
-            1 | 2 => Record::number(NEXT_ID.into(), random.near(&[2, self.next_id, u64::MAX])),
+            0 => Record::number(VERSION.into(), random.near(&[version, version, extreme])),
+            1 | 2 => Record::number(NEXT_ID.into(), random.near(&[2, self.next_id, extreme])),
             3 => {
                 let longer = [&route.key[..], &[0]].concat().into();
                 Record {

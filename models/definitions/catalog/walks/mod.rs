@@ -11,6 +11,7 @@ mod probes;
 mod properties;
 mod queries;
 mod reference;
+#[cfg(feature = "all")]
 pub mod sequences;
 mod summary;
 mod tasks;
@@ -36,6 +37,12 @@ use properties::{CALLS_MATCH, Checked, WATCHER_CONVERGES};
 /// Returns the sampled model of the catalog.
 pub fn model() -> Sample<impl Observable<Reading = Catalog>> {
     walks::model::<Execution>()
+}
+
+/// Returns the sampled model to which users add properties.
+#[inline]
+pub fn observed_walks() -> Sample<impl Observable<Reading = Catalog>> {
+    walks::observed::<Execution>()
 }
 
 /// A state, given by the actions that lead to it.
@@ -216,6 +223,8 @@ impl Walked for Execution {
         &[CALLS_MATCH.name],
         "A save accepts overlapping routes and retired ids.",
     )];
+    const ORDINARY: Option<&'static str> =
+        Some("a foreign writer changes a version or an id by at most a few");
 
     fn initial(setup: &Setup) -> Vec<Self> {
         let environments = [
@@ -224,9 +233,13 @@ impl Walked for Execution {
             (Admission::Permissive, Hazards::All),
             (Admission::Strict, Hazards::Restores),
         ];
+        let audience = setup.audience();
         let mut all = Vec::new();
         for nodes in 2..=setup.size("nodes") {
             for (admission, hazards) in environments {
+                if audience.is_observed && admission == Admission::Permissive {
+                    continue;
+                }
                 for level in [Level::One, Level::Two] {
                     let settings = match setup.variant {
                         None => Settings::correct(level, admission),
@@ -239,6 +252,7 @@ impl Walked for Execution {
                         tasks: setup.size("tasks"),
                         hazards,
                         admission,
+                        audience,
                     };
                     all.push(Execution {
                         config,
@@ -255,9 +269,16 @@ impl Walked for Execution {
 
     fn actions(&self, actions: &mut Vec<Action>) {
         self.inspect(|cluster| cluster.actions(actions));
-    }
-
-    fn is_current(&self) -> bool {
-        self.config.admission == Admission::Strict
+        if self.config.audience.is_observed {
+            // A burst has calls of several nodes, and the others only probe the core for the built-in invariants.
+            actions.retain(|action| {
+                !matches!(
+                    action,
+                    Action::Node(_, Event::Burst | Event::Query | Event::Offer)
+                        | Action::Read
+                        | Action::Index
+                )
+            });
+        }
     }
 }

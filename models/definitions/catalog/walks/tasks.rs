@@ -69,6 +69,13 @@ impl Cluster {
         let before_sync = matches!(current, Task::Syncing(_)).then(|| engine.clone());
         let is_bootstrap = matches!(current, Task::Bootstrapping(_));
         let may_install = is_bootstrap || matches!(current, Task::Syncing(_) | Task::Adopting(..));
+        let is_edit = matches!(
+            current,
+            Task::Begun(Call::Save { .. } | Call::Split { .. })
+                | Task::Saving(_)
+                | Task::Splitting(_)
+                | Task::Adopting(..)
+        );
         let is_first_step = matches!(current, Task::Begun(_));
         let access = match current {
             Task::Begun(Call::Access { key }) | Task::Accessing { key } => {
@@ -93,6 +100,9 @@ impl Cluster {
             None => {}
         }
 
+        if let Some(result) = actual.as_ref().filter(|_| is_edit) {
+            self.tallies[usize::from(node)].answer(result.is_ok());
+        }
         let has_ended = actual.is_some();
         let has_split = matches!(actual, Some(Ok(Returned::Split(_))));
         self.check_step(node, actual, &expected, last_ts)?;

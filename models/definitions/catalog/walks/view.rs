@@ -7,21 +7,19 @@ use crate::view::{Catalog, Event, Events, Reader};
 pub(super) fn read(cluster: &Cluster, nodes: &mut Reader<'_, Catalog>) {
     for node in 0..cluster.config.nodes {
         nodes.engine(node, cluster.core.node(node).map(|node| &node.engine));
+        nodes.set_tally(node.into(), cluster.tallies[usize::from(node)]);
     }
 }
 
 pub(super) fn events(action: Action, events: &mut Events) {
-    use action::Event::{Burst, Crash, Register, Save, Split};
+    use action::Event::{Crash, Register, Save, Split};
     match action {
         Action::Node(node, Save) => events.at(node.into(), Event::Save),
         Action::Node(node, Split) => events.at(node.into(), Event::Split),
-        Action::Node(node, Burst) => {
-            events.at(node.into(), Event::Split);
-            events.at(node.into(), Event::Save);
-        }
         Action::Node(node, Register) => events.at(node.into(), Event::Register),
         Action::Node(node, Crash) => events.at(node.into(), Event::Crash),
         Action::Fault(_) => events.elsewhere(Event::StoreError),
+        Action::Checkpoint => events.arm(Event::Restore),
         Action::RollBack => events.elsewhere(Event::Restore),
         Action::SkipVersions | Action::Damage => events.elsewhere(Event::Damage),
         Action::Node(..)
@@ -31,7 +29,6 @@ pub(super) fn events(action: Action, events: &mut Events) {
         | Action::Index
         | Action::Write
         | Action::Compact
-        | Action::Checkpoint
         | Action::Repair => {}
     }
 }

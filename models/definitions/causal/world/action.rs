@@ -1,6 +1,7 @@
 //! The steps of the world.
 
 use std::fmt::{self, Display};
+use std::sync::LazyLock;
 
 use concord_checker::cluster::letter;
 use concord_search::model::{Mark, MarkKind};
@@ -52,6 +53,20 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("accept_loss", 20),
     ("die", 3),
 ];
+
+/// The kinds of a user's walks. The faults of a disk also strike running hosts there, so they are drawn less often.
+pub(super) static OBSERVED_KINDS: LazyLock<Vec<(&str, u32)>> = LazyLock::new(|| {
+    let own = [
+        ("lose_power", 8),
+        ("tear", 10),
+        ("damage", 8),
+        ("lose_checkpoint", 2),
+        ("lose_disk", 4),
+        ("restore", 10),
+        ("die", 1),
+    ];
+    [KINDS, &own].concat()
+});
 
 /// The number of the host that runs a second process under some member's name.
 pub(super) const CLONE: usize = super::ledger::MAX_MEMBERS;
@@ -135,6 +150,17 @@ pub(super) enum LinkStep {
     Lose,
     Cut,
     Heal,
+}
+
+impl HostStep {
+    /// Returns whether this is a fault of the disk or the machine, which kills a running process first.
+    pub(super) fn needs_stop(self) -> bool {
+        use HostStep::*;
+        matches!(
+            self,
+            LosePower(_) | Tear(..) | Damage(..) | LoseCheckpoint | LoseDisk | Restore | Die
+        )
+    }
 }
 
 pub(super) fn host_name(host: usize) -> String {

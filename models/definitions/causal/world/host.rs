@@ -1,7 +1,7 @@
 //! A machine that runs the core's process on a simulated disk.
 
+use std::mem;
 use std::sync::Arc;
-use std::{iter, mem};
 
 use concord_causal::process::Parameters;
 use concord_causal::process::layout::CHECKPOINT;
@@ -12,12 +12,12 @@ use serde_json::Value;
 
 use super::disk::Disk;
 use super::expected::{Change, Expected};
-use super::ledger::{Ledger, ids_text};
+use super::ledger::{Ledger, Messages, ids_text};
 use super::process::{Driver, Outcome, Process};
 use super::properties::{BOUNDED_FILES, DETECTS_DAMAGE};
 use super::recovery::{CLUSTER, check_power_loss, check_recovered, former_clock, recover};
 use crate::shared::Shared;
-use crate::view::Causal;
+use crate::view::{Causal, Tally};
 use crate::violation::braced;
 use crate::world::{Violation, Witnessed, require};
 
@@ -30,6 +30,9 @@ pub(super) struct Host {
     pub(super) idle_disk: Shared<Disk>,
     pub(super) backup: Option<Shared<Disk>>,
     pub(super) is_dead: bool,
+    /// The host's answers and packets, and its acknowledged messages. Only a user's model records them.
+    pub(super) tally: Tally,
+    pub(super) acknowledged: Messages,
 }
 
 impl Host {
@@ -220,7 +223,7 @@ impl Host {
         }
         if let Some(process) = &self.process {
             let store = process.replica().store();
-            let elements = Causal::of(store, &mut iter::empty()).elements;
+            let elements = Causal::elements_of(store);
             fields.push(("heads", ids_text(store.heads())));
             fields.push(("waiting", ids_text(&Vec::from_iter(store.waiting()))));
             fields.push(("log", ledger.text(process.log)));

@@ -30,7 +30,7 @@ use concord_search::model::Mark;
 use serde_json::Value;
 
 use crate::shared::Shared;
-use crate::view::{Causal, Events, Reader};
+use crate::view::{Causal, Events, Reader, Tally};
 use crate::world::{Condition, Requirement, Setup, Violation, Witnessed, World};
 use action::{Action, CLONE, HostStep, LinkStep, host_name};
 use calls::Element;
@@ -41,7 +41,7 @@ pub use presets::{observed, presets};
 use process::Process;
 use properties::{CAUSAL_DELIVERY, EVENTUAL_DELIVERY, LOG_DRAINS, STAMP_UNIQUE};
 use search::Menu;
-pub use walks::model;
+pub use walks::{model, observed_walks};
 
 const FIFO_DELIVERY: Variant = Variant::mutant(
     "fifo_delivery",
@@ -74,6 +74,7 @@ struct Cluster {
     menu: Menu,
     /// The name of the seeded bug in the code around the process.
     variant: Option<&'static str>,
+    is_observed: bool,
 }
 
 impl World for Cluster {
@@ -182,6 +183,7 @@ impl Cluster {
             min_window,
             menu: Menu::default(),
             variant: setup.variant,
+            is_observed: setup.audience().is_observed,
         };
         for (number, settings) in super::settings(members, 0).enumerate() {
             cluster.hosts[number] = Some(Shared::new(Host {
@@ -191,6 +193,8 @@ impl Cluster {
                 idle_disk: Shared::default(),
                 backup: None,
                 is_dead: false,
+                tally: Tally::default(),
+                acknowledged: 0,
             }));
         }
         for number in 0..members {

@@ -56,6 +56,7 @@ pub fn presets() -> Vec<(&'static str, Precompiled<impl Observable<Reading = Cau
 }
 
 /// Returns the searched model to which users add invariants.
+#[inline]
 pub fn observed() -> Precompiled<impl Observable<Reading = Causal>> {
     let bounds = &[
         ("replicas", 3),
@@ -64,8 +65,12 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Causal>> {
         ("losses", 1),
         ("preemptions", 1),
     ];
-    let preset = Preset::new("causal/search", "", bounds);
-    preset.after(CONNECTED, connect).model().1
+    // Without a backup, a fork would spend the budget of restores on a lost disk.
+    let is_single = |_: &Cluster, action: &Action| !matches!(action, Host(_, Fork));
+    Preset::new("causal/search", "", bounds)
+        .after(CONNECTED, connect)
+        .only("a restore and the next call are separate steps", is_single)
+        .observed()
 }
 
 fn network() -> Preset {

@@ -159,7 +159,7 @@ impl Searched for Cluster {
         [calls].into_iter().chain(exchanges).collect()
     }
 
-    /// Users' invariants must see every packet, so only the bound `atomic_exchanges` makes a step coarse.
+    /// Only the bound `atomic_exchanges` makes a step coarse.
     fn protocol(&self, _: bool, actions: &mut Vec<Action>) {
         for (number, host) in self.each_host() {
             if host.process.is_none() && !host.is_dead {

@@ -56,13 +56,19 @@ impl Cluster {
             offer(HostStep::FailSync, disk.fault.is_none());
             offer(HostStep::Clone, self.hosts[CLONE].is_none());
             offer(HostStep::AcceptLoss, host.floor().is_some());
-            return;
+            if !self.is_observed {
+                return;
+            }
         }
-        offer(HostStep::Start, true);
-        offer(
-            HostStep::Die,
-            self.each_host().filter(|(_, host)| !host.is_dead).count() > 2,
-        );
+        offer(HostStep::Start, host.process.is_none());
+        let living = self.each_host().filter(|(_, host)| !host.is_dead);
+        let may_die = if self.is_observed {
+            living.filter(|(number, _)| *number != CLONE).count() > 1
+        } else {
+            // The built-in goals need two hosts.
+            living.count() > 2
+        };
+        offer(HostStep::Die, may_die);
         offer(HostStep::Restore, host.backup.is_some());
         if !disk.is_durable() {
             for mask in POWER_LOSSES {
@@ -77,7 +83,7 @@ impl Cluster {
                 offer(HostStep::Tear(age, tear), journal.is_intact());
             }
         }
-        offer(HostStep::ScanCopies, journal.len() > 2);
+        offer(HostStep::ScanCopies, journal.len() > 2 && !self.is_observed);
         offer(HostStep::LoseDisk, true);
         let mut damages = disk.journals().flat_map(|(.., journal)| &journal.damages);
         if !damages.any(|damage| damage.is_well_formed()) {
@@ -145,6 +151,9 @@ impl Cluster {
         step: HostStep,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        if step.needs_stop() && self.process(number).is_some() {
+            self.crash(number);
+        }
         let host = &mut **self.hosts[number].as_mut().expect("the host exists");
         match step {
             HostStep::Call(operation) => {
@@ -155,6 +164,11 @@ impl Cluster {
                     .running()
                     .submit(&mut self.ledger, operation, element)?;
                 self.commit(number, &outcome, witnessed)?;
+                if self.is_observed && self.process(number).is_some() {
+                    let host = self.host(number);
+                    host.tally.answer(outcome.commit.is_some());
+                    host.acknowledged |= outcome.change.messages;
+                }
             }
             HostStep::Start => self.start(number, false, witnessed)?,
             HostStep::InterruptStartAfter(count) => {
@@ -260,6 +274,7 @@ impl Cluster {
                 self.links[index].in_flight = Some(Shared::new(request));
                 self.links[index].request = self.links[index].in_flight.clone();
                 self.links[index].is_current = true;
+                self.count_packet(link.dialer);
             }
             LinkStep::Exchange => {
                 self.link_step(index, LinkStep::Request, witnessed)?;
@@ -436,9 +451,19 @@ impl Cluster {
             self.count_snapshot(receiver)?;
         }
         self.commit(receiver, &outcome, witnessed)?;
-        match self.process(receiver) {
-            Some(process) => process.answer(&self.ledger, packet, answer),
-            None => Ok(None),
+        let Some(process) = self.process(receiver) else {
+            return Ok(None);
+        };
+        let answer = process.answer(&self.ledger, packet, answer)?;
+        if answer.is_some() {
+            self.count_packet(receiver);
+        }
+        Ok(answer)
+    }
+
+    fn count_packet(&mut self, sender: usize) {
+        if self.is_observed {
+            self.host(sender).tally.sent += 1;
         }
     }
 

@@ -24,6 +24,12 @@ pub fn model() -> Sample<impl Observable<Reading = Causal>> {
     walks::model::<Cluster>()
 }
 
+/// Returns the sampled model to which users add properties.
+#[inline]
+pub fn observed_walks() -> Sample<impl Observable<Reading = Causal>> {
+    walks::observed::<Cluster>()
+}
+
 impl Walked for Cluster {
     const NAME: &'static str = "causal/walks";
     const WALKS: u64 = 380;
@@ -87,7 +93,7 @@ impl Walked for Cluster {
         }
     }
 
-    fn is_current(&self) -> bool {
-        true
+    fn observed_kinds() -> &'static [(&'static str, u32)] {
+        &action::OBSERVED_KINDS
     }
 }

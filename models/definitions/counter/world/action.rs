@@ -1,6 +1,7 @@
 //! The steps of the counter's world.
 
 use std::fmt::{self, Display};
+use std::sync::LazyLock;
 
 use concord_counter::Direction;
 use serde::{Deserialize, Serialize};
@@ -51,6 +52,21 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("catch_up", 15),
 ];
 
+/// The kinds of a user's walks. The faults of a disk also strike running nodes there, so they are drawn less often.
+pub(super) static OBSERVED_KINDS: LazyLock<Vec<(&str, u32)>> = LazyLock::new(|| {
+    let own = [
+        ("power_failure", 8),
+        ("damage_log", 6),
+        ("damage_entry", 6),
+        ("damage_ranges", 3),
+        ("lose_data", 5),
+        ("restore", 10),
+        ("copy", 3),
+        ("die", 2),
+    ];
+    [KINDS, &own].concat()
+});
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
@@ -66,7 +82,7 @@ pub(super) enum Action {
     Round,
     /// Replaces the cluster at the start of a script.
     Deploy(Topology, Feature),
-    /// Rules out [`Action::Run`] in a script, so that invariants and counterexamples see every step.
+    /// Rules out [`Action::Run`] in a script, so that counterexamples show every step.
     ShowSteps,
     /// Changes the default order in a script: the last links go first, and publications last.
     Reverse,
@@ -128,6 +144,7 @@ pub(super) enum NodeStep {
     LoseData,
     Restore,
     Copy(usize),
+    Die,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -151,7 +168,7 @@ pub(super) enum LinkStep {
 }
 
 impl NodeStep {
-    /// Returns whether this is a fault of the disk, which kills a running process first.
+    /// Returns whether this is a fault of the disk or the machine, which kills a running process first.
     pub(super) fn needs_stop(self) -> bool {
         use NodeStep::*;
         matches!(
@@ -163,6 +180,7 @@ impl NodeStep {
                 | LoseData
                 | Restore
                 | Copy(_)
+                | Die
         )
     }
 }
@@ -202,6 +220,7 @@ impl Action {
                 NodeStep::LoseData => ("lose_data", "loses its disk"),
                 NodeStep::Restore => ("restore", "is restored from its backup"),
                 NodeStep::Copy(_) => ("copy", "gets a copy of the store of"),
+                NodeStep::Die => ("die", "dies"),
             },
             Self::Link(_, step) => match step {
                 LinkStep::Connect => ("connect", "connects"),

@@ -8,7 +8,7 @@ use concord_counter::{Generation, MAX_AMOUNT};
 use serde::{Deserialize, Serialize};
 
 use super::posts::POSTS;
-use crate::world::Setup;
+use crate::world::{Audience, Setup};
 
 pub(crate) const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 
@@ -96,6 +96,7 @@ pub(super) struct Deployment {
     /// The factor of all other limits.
     pub(super) scale: usize,
     pub(super) bug: Option<DriverBug>,
+    pub(super) audience: Audience,
 }
 
 impl Deployment {
@@ -122,8 +123,13 @@ impl Deployment {
         ];
         let keys: usize = setup.size("keys");
         let mut all = Vec::new();
+        let audience = setup.audience();
         for (nodes, topology, feature) in shapes {
-            if nodes > setup.size("replicas") {
+            let feature = if audience.is_ordinary { Plain } else { feature };
+            let is_known = |known: &Self| {
+                (known.nodes, known.topology, known.feature) == (nodes, topology, feature)
+            };
+            if nodes > setup.size("replicas") || all.iter().any(is_known) {
                 continue;
             }
             for scale in 1..=3 {
@@ -141,6 +147,7 @@ impl Deployment {
                     scale,
                     page_entries: 3 * scale - 1,
                     bug: DriverBug::of(setup),
+                    audience,
                 });
             }
         }
@@ -169,8 +176,11 @@ impl Deployment {
         }
     }
 
-    /// Returns the amount of a count. The amounts have encodings of different lengths.
+    /// Returns the amount of a count. Unless they are ordinary, the amounts have encodings of different lengths.
     pub(super) fn amount(&self, key: usize, earlier_counts: usize) -> u64 {
+        if self.audience.is_ordinary {
+            return [1, 2, 3][(key + earlier_counts) % 3];
+        }
         let large = if self.feature == Feature::LargeAmounts {
             3 << 62
         } else {

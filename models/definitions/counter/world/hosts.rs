@@ -24,9 +24,15 @@ pub(super) struct Host {
     /// Whether the node has counted every key. It does so only once, to keep the tables small.
     pub(super) has_counted_all: bool,
     pub(super) starts: u64,
+    pub(super) is_dead: bool,
 }
 
 impl Cluster {
+    pub(super) fn living(&self) -> impl Iterator<Item = &Node> {
+        let nodes = self.nodes.iter().map(|node| &**node);
+        nodes.filter(|node| !self.hosts[node.index].is_dead)
+    }
+
     pub(super) fn node_actions(&self, node: &Node, actions: &mut Vec<Action>) {
         let mut offer = |is_enabled: bool, step| {
             actions.extend(is_enabled.then_some(Action::Node(node.index, step)))
@@ -85,7 +91,9 @@ impl Cluster {
             for len in DATABASE_LENS {
                 offer(is_folding && len != store.lens[0], NodeStep::Resize(len));
             }
-            return;
+            if !self.deployment.audience.is_observed {
+                return;
+            }
         }
         for fault in self.disk_faults(node, &POWER_FAILURES, store.log_offsets()) {
             offer(true, fault);
@@ -109,8 +117,11 @@ impl Cluster {
         faults.push(NodeStep::LoseData);
         let has_backup = self.hosts[node.index].backup.is_some();
         faults.extend(has_backup.then_some(NodeStep::Restore));
-        let others = (0..self.nodes.len()).filter(|source| *source != node.index);
-        faults.extend(others.map(NodeStep::Copy));
+        let others = self.living().filter(|source| source.index != node.index);
+        faults.extend(others.map(|source| NodeStep::Copy(source.index)));
+        if self.deployment.audience.is_observed && self.living().count() > 1 {
+            faults.push(NodeStep::Die);
+        }
         faults
     }
 
@@ -183,6 +194,7 @@ impl Cluster {
             NodeStep::Backup => host.backup = Some(node.storage.store.clone()),
             NodeStep::Close => self.close(index)?,
             NodeStep::Crash => self.stop(index),
+            NodeStep::Die => host.is_dead = true,
             NodeStep::Doom(operations) => node.storage.store.file.remaining = Some(operations),
             NodeStep::Start => self.start(index, witnessed)?,
             NodeStep::PowerFailure(kept) => {
@@ -241,7 +253,7 @@ impl Cluster {
     }
 
     pub(super) fn catch_up(&mut self, witnessed: &mut Witnessed) -> Outcome {
-        for index in 0..self.nodes.len() {
+        for index in Vec::from_iter(self.living().map(|node| node.index)) {
             if !self.nodes[index].is_running {
                 self.start(index, witnessed)?;
             }
@@ -305,6 +317,7 @@ impl Cluster {
         // A failed process drops its copy of the store, so it is killed before its first operation.
         let mut node = opened.inspect_err(|_| store.file.is_killed = true)?;
         node.requested = self.nodes[index].requested.clone();
+        node.clients = Shared::new(self.nodes[index].clients.after_restart());
         let is_behind = |writer: &Shared<Node>| {
             let mut entries = node.published.iter_from("");
             writer.is_running

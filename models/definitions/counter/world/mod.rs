@@ -4,9 +4,11 @@
 //! or another thread, such as for a publication or the end of a fold, a walk or a search chooses the moment.
 
 mod action;
+mod clients;
 mod deployment;
 mod disk;
 mod hosts;
+#[cfg(feature = "all")]
 pub mod log;
 mod network;
 mod node;
@@ -51,6 +53,12 @@ use store::Store;
 /// Returns the sampled model of counter nodes.
 pub fn model() -> Sample<impl Observable<Reading = Counter>> {
     walks::model::<Cluster>()
+}
+
+/// Returns the sampled model to which users add properties.
+#[inline]
+pub fn observed_walks() -> Sample<impl Observable<Reading = Counter>> {
+    walks::observed::<Cluster>()
 }
 
 pub(super) fn entries_text(table: &Table) -> String {
@@ -234,12 +242,16 @@ impl World for Cluster {
         parts.into()
     }
 
+    fn describe(&self, action: &Action) -> Option<String> {
+        view::describe(self, *action)
+    }
+
     fn mark(action: &Action) -> Option<Mark> {
         let at = |kind, node: usize| Mark::new(kind, NAMES[node]);
         Some(match *action {
             Action::Node(_, NodeStep::Turn) => return None,
             Action::Node(node, NodeStep::Commit | NodeStep::Write(..)) => at(MarkKind::Write, node),
-            Action::Node(node, NodeStep::Crash) => at(MarkKind::Crash, node),
+            Action::Node(node, NodeStep::Crash | NodeStep::Die) => at(MarkKind::Crash, node),
             Action::Node(node, NodeStep::Close) => at(MarkKind::Stop, node),
             Action::Node(node, NodeStep::Start) => at(MarkKind::Start, node),
             Action::Node(node, _) => at(MarkKind::Local, node),
@@ -282,6 +294,10 @@ impl Walked for Cluster {
         &[COUNTED_EXACTLY_ONCE.name],
         "A lookup in the database misses the node's own entries, so it counts from zero after an eviction.",
     )];
+    const ORDINARY: Option<&'static str> = Some(
+        "amounts are 1 to 3, and every node runs the current release with its default durability",
+    );
+    const OBSERVED_SIZES: &'static [(&'static str, u64)] = &[("keys", 2)];
 
     fn initial(setup: &Setup) -> Vec<Self> {
         let walked = |deployment| Self {
@@ -295,6 +311,7 @@ impl Walked for Cluster {
         actions.push(Action::CatchUp);
         // Relays omit nothing until they have caught up, and many keys would take too long to count one by one.
         if self.hosts[0].starts == 0
+            && !self.deployment.audience.is_observed
             && matches!(
                 self.deployment.feature,
                 Feature::Flapping | Feature::ManyKeys
@@ -302,7 +319,7 @@ impl Walked for Cluster {
         {
             return;
         }
-        for node in &self.nodes {
+        for node in self.living() {
             self.node_actions(node, actions);
         }
         self.link_actions(actions);
@@ -311,8 +328,8 @@ impl Walked for Cluster {
         }
     }
 
-    fn is_current(&self) -> bool {
-        true
+    fn observed_kinds() -> &'static [(&'static str, u32)] {
+        &action::OBSERVED_KINDS
     }
 }
 

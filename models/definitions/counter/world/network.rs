@@ -15,6 +15,7 @@ use super::reference::Versions;
 use super::sessions::{Writers, report};
 use crate::rounds::Rounds;
 use crate::shared::Shared;
+use crate::view;
 use crate::world::Witnessed;
 
 /// The number of rounds after which senders must be silent. It is far above the length of any pass.
@@ -147,6 +148,30 @@ impl Lane {
             Traffic::Idle if has_sender && self.is_awake => Some(LinkStep::Send),
             _ => None,
         }
+    }
+
+    /// Returns the message or the reply that can still arrive, if there is one.
+    pub(super) fn in_flight(&self) -> Option<view::Message> {
+        let Route { from, to, .. } = self.route;
+        let connection = self.connection.as_ref()?;
+        let (from, to, kind, items) = match &connection.traffic {
+            Traffic::Message(_) if connection.has_receiver => {
+                let (message, _) = connection.in_flight.as_ref()?;
+                let kind = match **message {
+                    Message::Merge { .. } => "merge",
+                    Message::Compare(_) => "compare",
+                };
+                (from, to, kind, message.entry_count())
+            }
+            Traffic::Reply(_) if connection.sender != Sender::Closed => (to, from, "reply", 0),
+            _ => return None,
+        };
+        Some(view::Message {
+            from,
+            to,
+            kind,
+            items,
+        })
     }
 
     /// Breaks the connection, and closes its end at `node`, if it has one there.
@@ -510,12 +535,19 @@ impl Cluster {
     }
 
     fn transmit(&mut self, index: usize, message: Message, sender: Arc<Snapshot>) -> Outcome {
+        self.count_message(self.lanes[index].route.from);
         let connection = self.lanes[index].open();
         // Every third connection has messages of one slice.
         let slice_len = self.deployment.scale * [1, 2, 100][connection.number as usize % 3];
         let incoming = Incoming::new(message.clone().into_slices_of(slice_len));
         connection.in_flight = Some((Arc::new(message), sender));
         self.prefetch(index, incoming)
+    }
+
+    fn count_message(&mut self, sender: usize) {
+        if self.deployment.audience.is_observed {
+            self.nodes[sender].clients.tally.sent += 1;
+        }
     }
 
     /// Lets the receiver look up the entries of the next slice. Any steps can come between that and the merge.
@@ -610,6 +642,7 @@ impl Cluster {
 
     /// Sends the reply to the message in flight, which tells the sender that its entries are durable (CTR-22).
     fn reply(&mut self, index: usize, reply: Reply) -> Outcome {
+        self.count_message(self.lanes[index].route.to);
         let lane = &mut self.lanes[index];
         if let Message::Merge { entries, .. } = &*lane.open().in_flight().0 {
             self.nodes[lane.route.to].check_durable(&Versions::of(entries))?;

@@ -10,6 +10,7 @@ use concord_counter::shell::{Counted, Live};
 use concord_counter::transfer::{Cache, Entries, Incarnation, Message, Origin, Sweep, Table as _};
 use concord_counter::{CounterDelta, DataKey, Direction, Generation, PnCounters};
 
+use super::clients::Clients;
 use super::deployment::{Deployment, DriverBug, Feature, NAMES, path};
 use super::network::Snapshot;
 use super::posts::{SHARED, tagged};
@@ -44,6 +45,7 @@ pub(super) struct Node {
     pub(super) kept: Vec<(Incarnation, Arc<Snapshot>)>,
     /// The sums of the increments and decrements that clients have requested of each key, also of earlier processes.
     pub(super) requested: Shared<Vec<[u128; 2]>>,
+    pub(super) clients: Shared<Clients>,
     counts: usize,
     /// The end of the current sweep for the peers, and the commits before its beginning.
     sweep: Option<(Sweep, Versions)>,
@@ -119,6 +121,7 @@ impl Node {
             overtaken: Vec::new(),
             kept: Vec::new(),
             requested: Shared::new(vec![[0; 2]; deployment.keys]),
+            clients: Shared::default(),
             counts: 0,
             sweep: None,
             oracle: Shared::new(oracle),
@@ -161,9 +164,19 @@ impl Node {
         &self.deref_mut().staging
     }
 
+    /// Returns the record of the node's answers and messages, if a user's view needs it.
+    pub(super) fn observed(&mut self) -> Option<&mut Clients> {
+        let is_observed = self.deployment.audience.is_observed;
+        is_observed.then(|| &mut *self.clients)
+    }
+
+    pub(super) fn next_amount(&self, key: usize) -> u64 {
+        self.deployment.amount(key, self.counts)
+    }
+
     /// Makes the calls of a client's request.
     pub(super) fn count(&mut self, key: usize, direction: Direction) -> Outcome {
-        let amount = self.deployment.amount(key, self.counts);
+        let amount = self.next_amount(key);
         self.counts += 1;
         self.requested[key][direction as usize] += u128::from(amount);
         let path = path(key);
@@ -171,6 +184,9 @@ impl Node {
             Err(process::Error::Overflow) => false,
             staged => staged.map(|()| true)?,
         };
+        if let Some(clients) = self.observed() {
+            clients.count(key, direction, amount, is_admitted);
+        }
         let fits = self.expect_count(direction, path, amount);
         ensure!(
             COUNTED_EXACTLY_ONCE,
@@ -185,10 +201,14 @@ impl Node {
         if let Some(sums) = self.cached_sums(path) {
             self.check_sums(path, sums)?;
         }
-        if self.staging.needs_commit() {
-            self.commit_with(&[], Flush::Written)?;
+        if !self.staging.needs_commit() {
+            Ok(())
+        } else if self.deployment.audience.is_observed {
+            // The view shows every committed count, so the sync that precedes the answers cannot wait.
+            self.flush()
+        } else {
+            self.commit_with(&[], Flush::Written)
         }
-        Ok(())
     }
 
     fn stage_count(
@@ -285,6 +305,9 @@ impl Node {
         if flush == Flush::Synced {
             self.storage.store.sync_log()?;
             self.check_durable(&self.committed)?;
+        }
+        if let Some(clients) = self.observed() {
+            clients.acknowledge();
         }
         Ok(())
     }

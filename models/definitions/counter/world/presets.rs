@@ -47,7 +47,8 @@ pub fn presets() -> Vec<(
     presets.into_iter().map(Preset::model).collect()
 }
 
-/// Returns the searched model to which users add invariants.
+/// Returns the searched model to which users add properties.
+#[inline]
 pub fn observed() -> Precompiled<impl Observable<Reading = Counter>> {
     let bounds = &[
         ("writers", 2),
@@ -57,20 +58,16 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Counter>> {
         ("preemptions", 1),
     ];
     let preset = Preset::new("counter/search", "", bounds)
-        .after(CAUGHT_UP, |script| {
-            script.settle();
-            script.take(Action::ShowSteps);
-        })
+        .after(CAUGHT_UP, |script| script.settle())
         .only(
-            "the first node increments, the other writers decrement, and no node is killed within a step",
-            |_, action| match *action {
-                Action::Node(node, NodeStep::Write(_, direction)) => {
-                    (node == 0) == (direction == Incr)
-                }
+            "the first node does not decrement, and a crash within a step strikes just before or after the first write since the nodes were quiet",
+            |cluster, action| match *action {
+                Action::Node(node, NodeStep::Write(_, direction)) => node > 0 || direction == Incr,
+                Action::Node(_, NodeStep::Doom(operations)) => operations < 2 && cluster.default_step().is_none(),
                 _ => is_plain_fault(action),
             },
         );
-    preset.model().1
+    preset.observed()
 }
 
 fn transfer() -> Preset {

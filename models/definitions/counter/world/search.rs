@@ -70,6 +70,8 @@ impl Searched for Cluster {
         ("cuts", &["cut"]),
         ("slowdowns", &["stall"]),
     ];
+    const OBSERVED_FAULTS: &'static [(&'static str, &'static [&'static str])] =
+        &[("deaths", &["die"])];
 
     fn start(setup: &Setup) -> Vec<Self> {
         vec![Self::new(Deployment {
@@ -82,13 +84,14 @@ impl Searched for Cluster {
             page_entries: setup.size("page_entries"),
             scale: setup.size("scale"),
             bug: DriverBug::of(setup),
+            audience: setup.audience(),
         })]
     }
 
     /// Folds and syncs are calls instead. If they always came next, they would hide a missing sync.
     fn protocol(&self, is_coarse: bool, actions: &mut Vec<Action>) {
         let mut steps = Vec::new();
-        for node in &self.nodes {
+        for node in self.living() {
             let mut offer = |is_enabled: bool, step| {
                 steps.extend(is_enabled.then_some(Action::Node(node.index, step)));
             };
@@ -115,7 +118,7 @@ impl Searched for Cluster {
 
     fn disturbances(&self, actions: &mut Vec<Action>) {
         let deployment = &self.deployment;
-        for node in &self.nodes {
+        for node in self.living() {
             let mut steps = Vec::new();
             if node.index < deployment.writers {
                 steps = self.calls(node);
@@ -171,7 +174,7 @@ impl Cluster {
         if self.path.is_some() || self.default_step().is_some() {
             return Ok(());
         }
-        self.nodes.iter().try_for_each(|node| {
+        self.living().try_for_each(|node| {
             node.check_pass()?;
             node.spare_copy().read_all()
         })

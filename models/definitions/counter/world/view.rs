@@ -1,26 +1,116 @@
 //! The view of the counter's world.
 
+use concord_counter::keys::saturate;
 use concord_counter::{DataKey, Direction};
 
 use super::Cluster;
 use super::action::{Action, LinkStep, NodeStep};
+use super::clients::Sums;
 use super::deployment::{Feature, path};
+use super::node::Node;
+use super::reference::{StoreKey, Versions};
 use crate::view::{Counter, Event, Events, Reader};
 
 pub(super) fn read(cluster: &Cluster, nodes: &mut Reader<'_, Counter>) {
-    for node in &cluster.nodes {
-        let reading = nodes.node(node.index, node.is_running.then_some(node.incarnation));
-        // A read changes the cache.
-        let mut copy = node.is_running.then(|| node.spare_copy());
-        for (index, requested) in node.requested.iter().enumerate() {
-            let key = DataKey::new(path(index));
-            let answering = copy
-                .as_mut()
-                .filter(|copy| !copy.replica.refuses_read(&key));
-            let sums = answering.and_then(|copy| copy.sums(&key).ok());
-            reading.set(path(index), *requested, sums);
+    let mut on_disks = Versions::default();
+    if cluster.deployment.audience.is_observed {
+        for node in cluster.living() {
+            on_disks.join(&on_disk(node));
         }
     }
+    for node in &cluster.nodes {
+        let reading = nodes.node(node.index, node.is_running.then_some(node.incarnation));
+        read_requests(node, &on_disks, reading);
+        if node.is_running {
+            read_values(node, reading);
+            nodes.set_size(node.index, node.committed.0.len());
+        }
+        nodes.set_tally(node.index, node.clients.tally);
+    }
+    for message in cluster.lanes.iter().filter_map(|lane| lane.in_flight()) {
+        nodes.add_message(message);
+    }
+    nodes.set_links(&|from, to| {
+        let mut links = cluster.lanes.chunks(2);
+        let link = links.find(|link| (link[0].route.from, link[0].route.to) == (from, to));
+        link.is_some_and(|link| link.iter().all(|lane| !lane.is_cut))
+    });
+}
+
+/// Returns the entries that the node has written, or that its next process would find.
+fn on_disk(node: &Node) -> Versions {
+    let store = &node.storage.store;
+    if node.is_running {
+        return store.running.logged.clone();
+    }
+    let mut store = store.clone();
+    store.running = Default::default();
+    store.file.remaining = None;
+    // The node's start reports a violation in its recovery.
+    _ = store.recover();
+    store.database.entries
+}
+
+fn read_requests(node: &Node, on_disks: &Versions, reading: &mut Counter) {
+    let mut own = on_disks.clone();
+    own.0
+        .retain(|key, _| StoreKey::parse(key).node == node.name());
+    for (index, requested) in node.requested.iter().enumerate() {
+        let pending = if node.is_running {
+            node.clients.pending(index)
+        } else {
+            [0; 2]
+        };
+        let [incremented, decremented] = [0, 1].map(|sum| requested[sum] - pending[sum]);
+        let key = path(index);
+        let amounts = |sums: &Sums| sums.get(&index).copied().unwrap_or_default().into();
+        reading.values.entry(key).or_default();
+        reading.incremented.insert(key, incremented);
+        reading.decremented.insert(key, decremented);
+        reading
+            .acknowledged
+            .insert(key, amounts(&node.clients.acknowledged));
+        reading.refused.insert(key, amounts(&node.clients.refused));
+        reading.stored.insert(key, own.sums(key).into());
+    }
+}
+
+fn read_values(node: &Node, reading: &mut Counter) {
+    reading.is_repairing = node.replica.is_repairing();
+    // A read changes the cache.
+    let mut copy = node.spare_copy();
+    for (path, value) in &mut reading.values {
+        let key = DataKey::new(path);
+        if !copy.replica.refuses_read(&key)
+            && let Ok(sums) = copy.sums(&key)
+        {
+            // A read that has seen a staged count is answered only after that count's commit.
+            let staged = node.staged.sums(path);
+            let [increments, decrements] = [0, 1].map(|sum| sums[sum].saturating_sub(staged[sum]));
+            *value = saturate(increments.saturating_sub(decrements));
+        }
+    }
+}
+
+/// Describes a count with its amount.
+pub(super) fn describe(cluster: &Cluster, action: Action) -> Option<String> {
+    let Action::Node(node, step) = action else {
+        return None;
+    };
+    let (key, direction, rest) = match step {
+        NodeStep::Increment(key) => (key, Direction::Incr, ""),
+        NodeStep::Decrement(key) => (key, Direction::Decr, ""),
+        NodeStep::Write(key, direction) => (key, direction, ", and commits"),
+        _ => return None,
+    };
+    let node = &cluster.nodes[node];
+    let verb = ["increments", "decrements"][direction as usize];
+    let amount = node.next_amount(key);
+    Some(format!(
+        "{} {verb} /{} by {amount}{rest}",
+        node.name(),
+        path(key)
+    ))
 }
 
 pub(super) fn events(cluster: &Cluster, action: Action, events: &mut Events) {
@@ -60,8 +150,10 @@ fn node_events(node: usize, step: NodeStep, events: &mut Events) {
         LoseData => Event::DiskLoss,
         Restore => Event::Restore,
         Copy(_) => Event::Copy,
-        Turn | Commit | Read(_) | List | Publish | Sync | Fold | Resize(_) | RemoveLog | Backup
-        | Start | AddAction(_) | RemoveAction(_) => return,
+        Die => Event::Death,
+        Backup => return events.arm(Event::Restore),
+        Turn | Commit | Read(_) | List | Publish | Sync | Fold | Resize(_) | RemoveLog | Start
+        | AddAction(_) | RemoveAction(_) => return,
     };
     events.at(node, event);
 }

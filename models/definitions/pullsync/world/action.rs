@@ -1,6 +1,7 @@
 //! The steps of a cluster.
 
 use std::fmt::{self, Display};
+use std::sync::LazyLock;
 
 use concord_checker::cluster::letter;
 use concord_pullsync::Mode;
@@ -53,6 +54,10 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("forge", 80),
     ("request", 150),
 ];
+
+/// The kinds of a user's walks, in which a node can also die.
+pub(super) static OBSERVED_KINDS: LazyLock<Vec<(&str, u32)>> =
+    LazyLock::new(|| [KINDS, &[("die", 5)]].concat());
 
 /// A step. Its first number is the acting or sending node, and the second is that node's peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -168,6 +173,8 @@ pub(super) enum Restart {
     Rebuild,
     Salvage(Loss),
     AcceptLoss,
+    /// An outage that never ends.
+    Death,
 }
 
 /// The records that damage destroys in a store.
@@ -304,6 +311,7 @@ impl Action {
             Action::Restart(_, Restart::Rebuild | Restart::Salvage(_)) => "salvage",
             Action::Restart(_, Restart::Kill | Restart::Outage) => "crash",
             Action::Restart(_, Restart::PowerLoss) => "power_loss",
+            Action::Restart(_, Restart::Death) => "die",
             Action::Restart(..) => "restart",
             Action::Focus(_) => "focus",
             Action::Reopen(_) | Action::Resume(_) => "reopen",
@@ -326,6 +334,29 @@ impl Action {
             Action::Partition(..) | Action::Join(..) => "partition",
             Action::Forge(..) => "forge",
             Action::Request(..) => "request",
+        }
+    }
+
+    /// Returns whether the action needs no large upload, further version or batch, cached chunk or other depth.
+    pub(super) fn is_ordinary(self) -> bool {
+        use Call::*;
+        match self {
+            Action::Call(_, call) => matches!(
+                call,
+                Upload(..=4)
+                    | UploadInvalid
+                    | Delete(_)
+                    | Evict
+                    | Close
+                    | Damage(..)
+                    | Mend
+                    | Snapshot
+            ),
+            Action::Restart(_, restart) => !matches!(
+                restart,
+                Restart::Often | Restart::AcceptBatch | Restart::SwapBatch
+            ),
+            _ => true,
         }
     }
 
@@ -462,6 +493,7 @@ impl Display for Restart {
             Restart::Clean => "shuts down and restarts",
             Restart::Kill => "crashes and restarts",
             Restart::Outage => "crashes",
+            Restart::Death => "dies",
             Restart::PowerLoss => "crashes, and restarts without its unsynced writes",
             Restart::Often => return write!(f, "restarts {} times", Restart::OFTEN),
             Restart::AcceptBatch => "restarts, and accepts the foreign batch",

@@ -119,6 +119,12 @@ impl Cluster {
     pub(super) fn list_events(&self, node: u8, actions: &mut Vec<Action>) {
         use Restart::*;
         let host = self.host(node);
+        if host.is_dead {
+            return;
+        }
+        if self.audience.is_observed && self.hosts.iter().filter(|host| !host.is_dead).count() > 1 {
+            actions.push(Action::Restart(node, Death));
+        }
         if host.is_down {
             return actions.push(Action::Restart(node, LoseStore));
         }
@@ -219,8 +225,8 @@ impl Cluster {
     }
 
     pub(super) fn list_resumptions(&self, actions: &mut Vec<Action>) {
-        let down = self.nodes().filter(|node| self.host(*node).is_down);
-        actions.extend(down.map(Action::Resume));
+        let may_resume = |node: &u8| self.host(*node).is_down && !self.host(*node).is_dead;
+        actions.extend(self.nodes().filter(may_resume).map(Action::Resume));
     }
 
     pub(super) fn list_notices(&self, actions: &mut Vec<Action>) {

@@ -24,6 +24,7 @@ use super::space::{
 use super::store::{Access, Store, Write};
 use super::streams::Streams;
 use super::tables::Contents;
+use super::view::Clients;
 use crate::shared::Shared;
 use crate::world::{Violation, Witnessed, require};
 
@@ -38,6 +39,8 @@ pub(super) struct Host {
     pub(super) eviction: Option<Answered>,
     /// Whether the machine is down. Its next process exists already, but gets no input before it is up.
     pub(super) is_down: bool,
+    pub(super) is_dead: bool,
+    pub(super) clients: Shared<Clients>,
     /// The number of processes so far.
     pub(super) life: u32,
     /// The configured peers, which are those that were reachable at the process's start.
@@ -110,6 +113,8 @@ impl Host {
             pulling: Pulling::default(),
             eviction: None,
             is_down: false,
+            is_dead: false,
+            clients: Shared::default(),
             life: 0,
             configured: Vec::new(),
             awaited: Vec::new(),
@@ -441,6 +446,9 @@ impl Cluster {
         input: &process::Input<Names>,
         output: &Output<Names>,
     ) -> Result<(), Violation> {
+        if self.audience.is_observed {
+            self.host_mut(node).clients.record(input, output);
+        }
         match (input, output) {
             (
                 process::Input::Put {
@@ -565,13 +573,18 @@ impl Cluster {
         self.input(node, input, witnessed)
     }
 
-    /// Returns the next chunks. After the last one, the first ones are uploaded again.
+    /// Returns the addresses of the next chunks. After the last one, the first ones are uploaded again.
+    pub(super) fn next_addresses(&self, count: u8) -> Vec<u8> {
+        let addresses = (1..=self.chunks).cycle().skip(self.latest_chunk.into());
+        addresses.take(count.into()).collect()
+    }
+
     fn new_chunks(&mut self, count: u8, data: u8, stamp: u8) -> Vec<Chunk<Names>> {
         let mut chunks = Vec::new();
-        for _ in 0..count {
-            self.latest_chunk = self.latest_chunk % self.chunks + 1;
+        for address in self.next_addresses(count) {
+            self.latest_chunk = address;
             chunks.push(Chunk {
-                address: self.latest_chunk,
+                address,
                 data,
                 stamp,
             });

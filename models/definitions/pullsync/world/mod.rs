@@ -36,7 +36,7 @@ use serde_json::{Map, Value};
 use crate::shared::Shared;
 use crate::view::{Events, Observable, Pullsync, Reader};
 use crate::world::walks::{self, Sample, Walked};
-use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World};
+use crate::world::{Audience, Condition, Requirement, Setup, Size, Violation, Witnessed, World};
 use action::{Action, Call, Fault, Focus, Publication, Restart};
 use host::Host;
 use network::Link;
@@ -53,6 +53,12 @@ const SNAPSHOT_TRUSTED: Variant = Variant::mutant(
 /// Returns the sampled model of a pullsync cluster.
 pub fn model() -> Sample<impl Observable<Reading = Pullsync>> {
     walks::model::<Cluster>()
+}
+
+/// Returns the sampled model to which users add properties.
+#[inline]
+pub fn observed_walks() -> Sample<impl Observable<Reading = Pullsync>> {
+    walks::observed::<Cluster>()
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -74,11 +80,12 @@ struct Cluster {
     /// Whether a search ends an eviction last, instead of first.
     evicts_late: bool,
     variant: Option<&'static str>,
+    audience: Audience,
 }
 
 impl Cluster {
-    /// Returns a ring of unconnected nodes, with the seeded bug of a variant.
-    fn new(replicas: u8, chunks: u8, max_page: usize, variant: Option<&'static str>) -> Self {
+    /// Returns a ring of unconnected nodes, with the chunks and the seeded bug of a setup.
+    fn new(replicas: u8, max_page: usize, setup: &Setup) -> Self {
         let host = |node| Shared::new(Host::new(node, max_page));
         let mut cluster = Cluster {
             hosts: (0..replicas).map(host).collect(),
@@ -86,12 +93,13 @@ impl Cluster {
             focus: Focus::Node(0),
             faults: Vec::new(),
             futile_retries: Default::default(),
-            chunks,
+            chunks: setup.size("chunks"),
             latest_chunk: 0,
             latest_epoch: 0,
             notices_late: false,
             evicts_late: false,
-            variant,
+            variant: setup.variant,
+            audience: setup.audience(),
         };
         for node in 0..replicas {
             cluster.start(node, Restart::Clean);
@@ -330,13 +338,17 @@ impl World for Cluster {
         state.into()
     }
 
+    fn describe(&self, action: &Action) -> Option<String> {
+        view::describe(self, *action)
+    }
+
     fn mark(action: &Action) -> Option<Mark> {
         let (node, peer) = action.nodes()?;
         let kind = match action {
             Action::Deliver(..) | Action::Flush(..) | Action::Settle(..) => {
                 return Some(Mark::new(MarkKind::Message, letter(peer)).from(letter(node)));
             }
-            Action::Restart(_, Restart::Outage) => MarkKind::Fault,
+            Action::Restart(_, Restart::Outage | Restart::Death) => MarkKind::Fault,
             Action::Restart(..) | Action::Reopen(_) | Action::Resume(_) => MarkKind::Start,
             Action::Timeout(..)
             | Action::Stall(..)
@@ -392,18 +404,20 @@ impl Walked for Cluster {
             "The stamp of a second batch replaces the first one, so peers that accept only the first reject the chunk.",
         ),
     ];
+    const ORDINARY: Option<&'static str> = Some(
+        "clients upload up to four chunks at once, each with one payload and one stamp, and every node keeps the default depth and batch",
+    );
 
     fn initial(setup: &Setup) -> Vec<Self> {
         let mut all = Vec::new();
         for replicas in 2..=setup.size("replicas") {
-            let cluster =
-                |max_page| Cluster::new(replicas, setup.size("chunks"), max_page, setup.variant);
+            let cluster = |max_page| Cluster::new(replicas, max_page, setup);
             all.push(cluster(3));
             // A walk of a small cluster gets further on each link, so most configurations are small.
             if replicas <= 3 {
                 all.extend([1, 2, setup.size("max_page"), 4].map(cluster));
             }
-            if replicas == 3 {
+            if replicas == 3 && !setup.audience().is_observed {
                 all.extend([2, 4].map(|max_page| cluster(max_page).with_clone()));
             }
         }
@@ -412,6 +426,9 @@ impl Walked for Cluster {
 
     fn actions(&self, actions: &mut Vec<Action>) {
         self.list_actions(actions);
+        if self.audience.is_ordinary {
+            actions.retain(|action| action.is_ordinary());
+        }
         // Most other events delay a variant's counterexample, or reveal the bug of another variant.
         let is_relevant: fn(&Action) -> bool = match self.variant {
             None => return,
@@ -427,8 +444,7 @@ impl Walked for Cluster {
         actions.retain(|action| Self::fair_group(action).is_some() || is_relevant(action));
     }
 
-    fn is_current(&self) -> bool {
-        self.nodes()
-            .all(|node| self.host(node).store.overlay == node)
+    fn observed_kinds() -> &'static [(&'static str, u32)] {
+        &action::OBSERVED_KINDS
     }
 }

@@ -48,30 +48,28 @@ pub fn models() -> Vec<(
     presets.into_iter().map(Preset::model).collect()
 }
 
-/// Returns `pullsync/search`, on which users check their own invariants.
+/// Returns `pullsync/search`, on which users check their own properties.
 #[inline]
 pub fn observed() -> Precompiled<impl Observable<Reading = Pullsync>> {
     let bounds = &[
-        ("calls", 3),
+        ("calls", 2),
         ("crashes", 1),
         ("data_losses", 1),
         ("preemptions", 1),
     ];
-    let preset = Preset::new("pullsync/search", "", bounds)
-        .after("the nodes start connected, with the depth 1", |script| {
-            set_depth(script, 1);
-            script.settle();
-        })
+    Preset::new("pullsync/search", "", bounds)
+        .after("the nodes start connected", |script| script.settle())
         .only(
-            "only a uploads and deletes, and a node loses its disk only while it is down",
-            |cluster, action| match *action {
-                Restarts(node, Restart::LoseStore) => cluster.host(node).is_down,
-                At(A, Call::Upload(1) | Call::Delete(Pick::Oldest))
-                | Restarts(_, Restart::Outage) => true,
-                _ => false,
+            "only a gets calls, which upload one chunk or delete the oldest",
+            |_, action| match *action {
+                At(node, Call::Upload(1) | Call::Delete(Pick::Oldest)) => node == A,
+                At(_, Call::Upload(_) | Call::Delete(_) | Call::Evict) => false,
+                // An outage and its end do the same.
+                Restarts(_, Restart::Kill) => false,
+                _ => action.is_ordinary(),
             },
-        );
-    preset.model().1
+        )
+        .observed()
 }
 
 fn fill(script: &mut Script<'_, Cluster>) {

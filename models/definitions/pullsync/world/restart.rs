@@ -68,7 +68,8 @@ impl Cluster {
         let configured = peers.len();
         host.life += 1;
         host.eviction = None;
-        host.is_down = restart == Restart::Outage;
+        host.is_dead = restart == Restart::Death;
+        host.is_down = restart == Restart::Outage || host.is_dead;
         host.awaited.clone_from(&peers);
         host.configured = peers;
         host.streams = Default::default();
@@ -100,7 +101,7 @@ impl Host {
             stopped.expect("no fault is injected");
         }
         match restart {
-            Clean | Kill | Outage | Often | AcceptLoss => {}
+            Clean | Kill | Outage | Death | Often | AcceptLoss => {}
             PowerLoss => {
                 if let Some(synced) = store.synced.take() {
                     store.contents = synced;

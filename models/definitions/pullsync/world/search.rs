@@ -77,6 +77,8 @@ impl Searched for Cluster {
         ("stalls", &["stall"]),
         ("store_errors", &["store_fault"]),
     ];
+    const OBSERVED_FAULTS: &'static [(&'static str, &'static [&'static str])] =
+        &[("deaths", &["die"])];
     const RARE_WITNESSES: &'static [(&'static str, &'static str)] = &[
         (
             "partial_page_stored",
@@ -89,12 +91,7 @@ impl Searched for Cluster {
     ];
 
     fn start(setup: &Setup) -> Vec<Self> {
-        let mut cluster = Cluster::new(
-            node_count(setup),
-            setup.size("chunks"),
-            setup.size("max_page"),
-            setup.variant,
-        );
+        let mut cluster = Cluster::new(node_count(setup), setup.size("max_page"), setup);
         cluster.notices_late = setup.size::<u8>("connections") > 1;
         cluster.evicts_late = setup.size::<u8>("eviction_phases") > 1;
         if setup.size::<u8>("clones") > 0 {

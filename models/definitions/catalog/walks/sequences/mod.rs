@@ -32,7 +32,7 @@ use super::view;
 use crate::comparisons::Recorded;
 use crate::view::{Catalog, Events, Reader};
 use crate::world::sequences::{self, Sequenced};
-use crate::world::{Condition, Requirement, Violation, Witnessed, World};
+use crate::world::{Audience, Condition, Requirement, Violation, Witnessed, World};
 use op::Op;
 use run::Run;
 use scenes::{Audit, FIRST_LARGE, SCENES, Scene};
@@ -143,6 +143,7 @@ impl Sequence {
 
 fn set_up(scene: &Scene, level: Level) -> Result<Cluster, Violation> {
     let mut run = Run::new(Cluster::new(Config {
+        audience: Audience::default(),
         settings: Settings::strict(level),
         admission: Admission::Strict,
         nodes: 2,

@@ -1,4 +1,8 @@
-//! Tests users' invariants on the built-in models: the views tell the truth, and violations replay.
+//! Tests users' questions about the built-in models: the views tell the truth, and violations replay.
+
+mod answers;
+mod bounds;
+mod questions;
 
 use concord::advanced::Named;
 use concord::models::invariants::{self, Counter, Event, Invariants, View};
@@ -9,7 +13,7 @@ use concord_search::counterexample::rerun::RerunKind;
 use concord_search::limits::Limits;
 use concord_search::model::Verdict;
 
-use crate::runs::{check, limits, replay};
+use crate::runs::{limits, replay};
 
 fn search(model: &Named, max_states: usize) -> Run {
     let limits = Limits {
@@ -141,23 +145,6 @@ fn broadcaster_loses_only_the_messages_that_it_drops() {
     assert_no_violation(broadcast.models());
 }
 
-#[test]
-fn search_warns_if_an_exclusion_disables_another_fault() {
-    let pullsync = invariants::pullsync().without(Event::Upload);
-    let pullsync = pullsync.always("keeps_disk", |view| view.count(Event::DiskLoss) == 0);
-    let outcome = check(&pullsync.models()[0], None, &limits(1));
-    assert_eq!(verdict(&outcome, "keeps_disk"), Verdict::Violated);
-
-    let outcome = check(
-        &pullsync.without(Event::Crash).models()[0],
-        None,
-        &limits(1),
-    );
-    let names = Vec::from_iter(outcome.omissions.iter().map(|it| &it.name));
-    // Without uploads and crashes, nothing happens at all.
-    assert_eq!(names, ["no_change", "no_fault:data_losses"]);
-}
-
 /// A user's first true invariant must get its verdict without a change of bounds.
 #[test]
 #[ignore = "long"]
@@ -169,7 +156,7 @@ fn every_search_finishes_with_all_its_faults() {
         invariants::catalog().always("true", |_| true).models(),
         invariants::broadcast().always("true", |_| true).models(),
     ] {
-        let outcome = search(&model, 150_000);
+        let outcome = search(&model, 500_000);
         assert_eq!(
             verdict(&outcome, "true"),
             Verdict::Holds,
@@ -254,13 +241,13 @@ macro_rules! assert_occur {
 fn every_documented_event_occurs() {
     assert_occur!(counter, |view| view.nodes[1].values.values().any(|value| *value > 0),
         search: [Increment, Decrement, Crash, DiskLoss],
-        walks: [Shutdown, PowerFailure, Restore, Copy, Damage, NetworkFault]);
+        walks: [Shutdown, PowerFailure, Restore, Copy, Damage, NetworkFault, Death]);
     assert_occur!(causal, |view| view.running().any(|node| !node.waiting.is_empty()),
         search: [Broadcast, NetworkFault],
-        walks: [Shutdown, Crash, PowerFailure, DiskLoss, Restore, Copy, Damage]);
+        walks: [Shutdown, Crash, PowerFailure, DiskLoss, Restore, Copy, Damage, Death]);
     assert_occur!(pullsync, |view| view.running().any(|node| !node.waiting.is_empty() && !node.synced.is_empty()),
         search: [Upload, Delete, Crash, DiskLoss],
-        walks: [Shutdown, PowerFailure, Restore, Damage, StoreError, NetworkFault]);
+        walks: [Shutdown, PowerFailure, Restore, Damage, StoreError, NetworkFault, Death]);
     assert_occur!(catalog, |view| view.running().any(|node| node.version() > 1 && node.routes().len() > 1),
         search: [Save, Split, Crash],
         walks: [Register, Restore, Damage, StoreError]);
