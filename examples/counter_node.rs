@@ -1,7 +1,7 @@
 //! The generation-keyed counter as a node of its own. Copy this file to try another design.
 //!
 //! `cargo run -p concord-examples --example counter_node -- check` checks it, and a variant with a bug. A copy needs
-//! `concord` with the feature `cli`, and `concord-counter`.
+//! `concord` with the feature `cli`, `concord-counter` and `serde`.
 
 use std::process::ExitCode;
 
@@ -9,6 +9,7 @@ use concord::Check;
 use concord::history;
 use concord::node::{Context, Model, Node, Nodes, Scenario};
 use concord_counter::{CounterDelta, Generation, PnCounters};
+use serde::{Deserialize, Serialize};
 
 const KEY: &str = "likes";
 
@@ -17,6 +18,14 @@ enum Design {
     NewGenerations,
     /// The bug of a textbook PN-counter: a node that has lost its disk counts in its old entries again.
     OneGeneration,
+}
+
+/// The checker knows these names, and so can judge the values that clients read.
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+enum Call {
+    Add { delta: i64 },
+    Read,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -32,9 +41,8 @@ impl Counter {
 }
 
 impl Node for Counter {
-    /// The amount to add, which is negative for a decrement.
-    type Call = i64;
-    type Reply = ();
+    type Call = Call;
+    type Reply = i64;
     type Message = CounterDelta;
     type Timer = &'static str;
     type View = i64;
@@ -54,15 +62,16 @@ impl Node for Counter {
         Counter(counters)
     }
 
-    fn call(&mut self, id: u32, amount: i64, context: &mut Context<Self>) {
-        let counted = if amount < 0 {
-            self.0.decrement(KEY, amount.unsigned_abs())
-        } else {
-            self.0.increment(KEY, amount.unsigned_abs())
-        };
-        counted.expect("the scenario's amounts are small");
-        self.save(context);
-        context.reply(id, ());
+    fn call(&mut self, id: u32, call: Call, context: &mut Context<Self>) {
+        if let Call::Add { delta } = call {
+            let counted = match delta {
+                ..0 => self.0.decrement(KEY, delta.unsigned_abs()),
+                0.. => self.0.increment(KEY, delta.unsigned_abs()),
+            };
+            counted.expect("the scenario's amounts are small");
+            self.save(context);
+        }
+        context.reply(id, self.view());
     }
 
     fn timer(&mut self, timer: &'static str, context: &mut Context<Self>) {
@@ -82,20 +91,16 @@ impl Node for Counter {
 
 /// Returns the check that the nodes end with one value, which has every count that a surviving disk has shown.
 fn check(design: Design) -> Check<Model> {
+    let add = |delta| Call::Add { delta };
     let scenario = Scenario::without_faults()
-        .clients([vec![2, 1], vec![-1]])
+        .clients([[add(2), add(1)], [add(-1), Call::Read]])
         .eventual(history::Model::Counter)
         .faulty_nodes([0])
         .crashes(1)
         .data_losses(1)
         .losses(1)
         .timer_messages(1);
-    Nodes::<Counter>::cloned(scenario)
-        .config(design)
-        .invariant("at_most_once", |views| {
-            views.iter().flatten().all(|value| *value <= 3)
-        })
-        .check()
+    Nodes::<Counter>::cloned(scenario).config(design).check()
 }
 
 fn main() -> ExitCode {

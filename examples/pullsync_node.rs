@@ -33,15 +33,9 @@ struct Store {
 
 #[derive(Serialize, Deserialize)]
 enum Message {
-    Get {
-        id: u64,
-    },
-    /// The chunk with this ID, if the store has one.
-    Delivery {
-        epoch: u64,
-        id: u64,
-        chunk: Option<char>,
-    },
+    Get(u64),
+    /// The store's epoch, the requested ID, and its chunk if the store has one.
+    Delivery(u64, u64, Option<char>),
 }
 
 impl Node for Store {
@@ -71,33 +65,20 @@ impl Node for Store {
     }
 
     fn timer(&mut self, timer: &'static str, context: &mut Context<Self>) {
-        let gap = self
-            .synced
-            .1
-            .gaps(1..=u64::MAX)
-            .next()
-            .expect("some ID is not synced");
-        context.send(SERVER, Message::Get { id: *gap.start() });
+        for gap in self.synced.1.gaps(1..=u64::MAX) {
+            context.send(SERVER, Message::Get(*gap.start()));
+        }
         context.set_timer(timer, None);
     }
 
     fn receive(&mut self, from: usize, message: Message, context: &mut Context<Self>) {
         match message {
-            Message::Get { id } => {
+            Message::Get(id) => {
                 let chunk = self.chunks.get(id as usize - 1).copied();
-                context.send(
-                    from,
-                    Message::Delivery {
-                        epoch: self.epoch,
-                        id,
-                        chunk,
-                    },
-                );
+                context.send(from, Message::Delivery(self.epoch, id, chunk));
             }
-            Message::Delivery { epoch, id, chunk } => {
-                if epoch != self.synced.0
-                    && *context.config::<NewEpoch>() == NewEpoch::ClearsIntervals
-                {
+            Message::Delivery(epoch, id, chunk) => {
+                if epoch != self.synced.0 && NewEpoch::ClearsIntervals == *context.config() {
                     self.synced.1 = IntervalSet::default();
                 }
                 self.synced.0 = epoch;
