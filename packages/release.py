@@ -33,7 +33,7 @@ LICENSES = [ROOT / "LICENSE-APACHE", ROOT / "LICENSE-MIT"]
 
 MATURIN = "maturin==1.17.3"
 ZIG = "ziglang==0.17.1"
-TYPESCRIPT = "typescript@5.9.3"
+TYPESCRIPT = "typescript@7.1.2"
 # The platforms of the release workflow, as Node.js names them.
 NPM_PLATFORMS = ["darwin-arm64", "linux-arm64", "linux-x64", "win32-x64"]
 COMPLETIONS = {
@@ -121,7 +121,7 @@ def build_npm_packages(executable: Path, work: Path, out: Path) -> None:
     library = work / "library"
     shutil.copytree(ROOT / "packages/javascript", library)
     tsc = ["tsc", "--allowJs", "--declaration", "--emitDeclarationOnly", "--noCheck"]
-    tsc += ["--target", "es2022", "--module", "node16"]
+    tsc += ["--target", "es2025", "--module", "node16"]
     tsc += ["concord_async.js", "concord_check.js", "concord_node.js"]
     run("npm", "exec", "--yes", f"--package={TYPESCRIPT}", "--", *tsc, cwd=library)
     manifest = json.loads((library / "package.json").read_text(encoding="utf-8"))

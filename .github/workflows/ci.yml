@@ -16,7 +16,7 @@ jobs:
   ci:
     runs-on: ubuntu-latest
     # .ci/run installs Debian packages as root.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v7
@@ -26,6 +26,6 @@ jobs:
       - uses: Swatinem/rust-cache@v2
         with:
           cache-on-failure: true
-      # Valkey, actionlint and recent releases of Node.js come from conda-forge.
+      # Valkey, actionlint and Node.js come from conda-forge.
       - uses: mamba-org/setup-micromamba@v3
       - run: .ci/run

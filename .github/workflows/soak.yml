@@ -12,7 +12,7 @@ jobs:
     name: ${{ matrix.job }}
     runs-on: ubuntu-latest
     # .ci/run installs Debian packages as root.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 360
     strategy:
       fail-fast: false

@@ -66,10 +66,6 @@ function startRuntime() {
     exit(1);
   }
   const flags = ["--experimental-vm-modules", "--experimental-import-meta-resolve", "--no-warnings"];
-  const [major, minor] = process.versions.node.split(".").map(Number);
-  // Older releases cannot link a copy of an ES module synchronously. The flag makes packages offer their CommonJS files.
-  const linksSynchronously = major > 24 || (major === 24 && minor >= 8) || (major === 22 && minor >= 21);
-  if ("require_module" in process.features && !linksSynchronously) flags.push("--no-experimental-require-module");
   if (process.argv.length < 2 || process.execArgv.some((flag) => /^(-e|-p|--eval|--print)\b/.test(flag))) {
     throw new Error("an asynchronous program must be a file, because each start of a node evaluates it again");
   }

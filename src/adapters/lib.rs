@@ -32,7 +32,7 @@ pub use database::Database;
 pub use database::schema::{Flaw, Schema};
 pub use error::Error;
 pub use merkle::{MerkleTables, codec};
-pub use redb::StorageBackend;
+pub use redb::{BackendError, StorageBackend};
 pub use stats::StatsTables;
 
 /// Returns a fuzzer that also limits allocation.

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use common::{seed, sized};
-use concord_adapters::StorageBackend;
+use concord_adapters::{BackendError, StorageBackend};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -169,33 +169,33 @@ fn index(at: u64) -> usize {
 }
 
 impl StorageBackend for Simulated {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.with(|platter| Ok(platter.current.len() as u64))
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.with(|platter| {
             let end = index(offset) + out.len();
             let data = platter.current.get(index(offset)..end);
-            out.copy_from_slice(data.ok_or(io::ErrorKind::UnexpectedEof)?);
+            out.copy_from_slice(data.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?);
             if platter.left == 0 {
-                Err(dead())
+                Err(dead().into())
             } else {
                 Ok(())
             }
         })
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.with(|platter| platter.change(Pending::Len(index(len))))
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.with(|platter| platter.change(Pending::Len(index(len))))?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.with(|platter| {
             platter.survives()?;
             if let Some(failing) = platter.failing_flush.take_if(|it| it.after == 0) {
                 platter.flush_some(failing.written);
-                return Err(io::Error::other("the simulated flush has failed"));
+                return Err(io::Error::other("the simulated flush has failed").into());
             }
             if let Some(failing) = &mut platter.failing_flush {
                 failing.after -= 1;
@@ -207,8 +207,8 @@ impl StorageBackend for Simulated {
         })
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.with(|platter| platter.change(Pending::Write(index(offset), data.to_vec())))
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        Ok(self.with(|platter| platter.change(Pending::Write(index(offset), data.to_vec())))?)
     }
 }
 

@@ -289,7 +289,7 @@ fn counterexample_with_a_name_of_an_earlier_release_reruns_until_a_check_replace
 #[test]
 fn panic_message_stays_text() {
     if env::var_os("CONCORD_PANIC").is_some() {
-        concord_cli::console::with_process_console(|_| panic!("{}", text()));
+        let _ = concord_cli::console::with_process_console(|_| panic!("{}", text()));
     }
     let mut child = Command::new(env::current_exe().unwrap());
     child.args([

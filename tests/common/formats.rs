@@ -55,7 +55,7 @@ impl Format {
             }
             Self::MessagePack => rmp_serde::from_slice(&rmp_serde::to_vec(value)?)?,
             Self::NamedMessagePack => rmp_serde::from_slice(&rmp_serde::to_vec_named(value)?)?,
-            Self::Postcard => postcard::from_bytes(&postcard::to_allocvec(value)?)?,
+            Self::Postcard => postcard::from_bytes(&postcard::to_vec(value)?)?,
             Self::Bincode => bincode::deserialize(&bincode::serialize(value)?)?,
         })
     }

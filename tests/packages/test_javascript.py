@@ -201,7 +201,7 @@ def test_modules_are_typed(project: Project, npm_project: Path) -> None:
     for file in files:
         project.write(file, TYPED)
     tsc = ["tsc", "--noEmit", "--strict", "--module", "node16", "--lib", "es2022", *files]
-    assert project.run("npx", "--yes", "--package=typescript@5.9.3", "--", *tsc) == ""
+    assert project.run("npx", "--yes", "--package=typescript@7.1.2", "--", *tsc) == ""
 
 
 def test_missing_platform_package_is_named(project: Project, release: Path) -> None:

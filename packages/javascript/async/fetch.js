@@ -8,9 +8,7 @@ const { current, refuse } = require("./incarnation.js");
 const { binding, loadBuiltin, replace, whenLoaded } = require("./patch.js");
 
 const MODULE = "internal/deps/undici/undici";
-const CLASSES = ["CloseEvent", "ErrorEvent", "EventSource", "FormData", "Headers", "Request", "Response", "WebSocket"];
-// Older releases take this class from `worker_threads`.
-if (Number.parseInt(process.versions.node) >= 22) CLASSES.push("MessageEvent");
+const CLASSES = ["CloseEvent", "ErrorEvent", "EventSource", "FormData", "Headers", "MessageEvent", "Request", "Response", "WebSocket"];
 
 const { Instance, Module } = /** @type {any} */ (globalThis).WebAssembly ?? {};
 
@@ -37,9 +35,7 @@ const cachingWebAssembly = {
 
 function compile() {
   const source = binding("natives")[MODULE] ?? refuse("in this build of Node.js, fetch");
-  // Node.js 18 passes the clone of a body through a real message port, which changes none of its bytes.
-  const text = source.replace("structuredClone(out2, { transfer: [out2] })", "out2");
-  return vm.compileFunction(text, ["exports", "require", "module", "WebAssembly"], { filename: `node:${MODULE}` });
+  return vm.compileFunction(source, ["exports", "require", "module", "WebAssembly"], { filename: `node:${MODULE}` });
 }
 
 function createCopy() {

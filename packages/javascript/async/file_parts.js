@@ -68,10 +68,9 @@ class Chunks {
 function* writeFile(file, data, options, defaultFlag) {
   const { encoding, flag, flush, mode, signal } = toOptions(options);
   const isValid = typeof data === "string" || ArrayBuffer.isView(data) || data instanceof Chunks;
-  // Node.js 18 still accepts an object with its own `toString`.
   if (!isValid || (encoding && !Buffer.isEncoding(encoding))) system.writeFile(os.devNull, data, { encoding });
   /** @type {(chunk: any) => ArrayBufferView} */
-  const encode = (chunk) => (ArrayBuffer.isView(chunk) ? chunk : Buffer.from(isValid ? chunk : String(chunk), encoding));
+  const encode = (chunk) => (ArrayBuffer.isView(chunk) ? chunk : Buffer.from(chunk, encoding));
   /** @type {(descriptor: number) => Parts} */
   function* write(descriptor) {
     if (data instanceof Chunks) {

@@ -110,11 +110,6 @@ const compile = memoize((file) => {
 /** @param {string} file */
 function sourceOf(file) {
   if (file.endsWith(".node")) refuse(`the native addon ${path.basename(file)}`);
-  if (/\.[cm]?ts$/.test(file) && !Module.stripTypeScriptTypes) {
-    const error = new Error(`the TypeScript file ${path.basename(file)} needs Node.js 22.13`);
-    current().fail(setupError(error, COMPILE_FIRST));
-    throw error;
-  }
   return withRemedy("correct the syntax", () => compile(file));
 }
 
@@ -240,8 +235,7 @@ function createEsModule(url) {
     },
   };
   const module = withRemedy(`correct the syntax of ${path.basename(file)}`, () => new vm.SourceTextModule(source.text, options));
-  // Before Node.js 22, cached code loses the handler of its dynamic imports.
-  if (!source.cachedData && !/\bimport\s*\(/.test(source.text)) source.cachedData = module.createCachedData();
+  source.cachedData ??= module.createCachedData();
   return module;
 }
 

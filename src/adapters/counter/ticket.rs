@@ -87,7 +87,7 @@ fn path(secret: &[u8; 16]) -> PathBuf {
 
 fn read(store: &Store) -> Result<Option<Ticket>, Error> {
     store.read(|from| {
-        let Some(record) = from.open_table(META)?.get(TICKET)? else {
+        let Some(record) = from.open_table(META)?.get_owned(TICKET)? else {
             return Ok(None);
         };
         let (&[generation, secret], []) = record.value().as_chunks() else {

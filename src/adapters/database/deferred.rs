@@ -127,7 +127,7 @@ impl<B: StorageBackend> DeferredWrites<B> {
     fn read_unverified(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         let log = self.0.log.read().unwrap_or_else(PoisonError::into_inner);
         let Some(log) = &*log else {
-            return self.0.storage.read(offset, out);
+            return Ok(self.0.storage.read(offset, out)?);
         };
         let end = offset.checked_add(out.len() as u64);
         if end.is_none_or(|end| end > log.len) {
@@ -162,12 +162,17 @@ impl<B: StorageBackend> DeferredWrites<B> {
 
     /// Returns `done`, the result of `op`. If it is an error and a failure slot exists, instead records the error,
     /// buffers `op` in memory and succeeds.
-    fn outlive(&self, done: io::Result<()>, op: impl FnOnce() -> Op) -> io::Result<()> {
-        let (Err(error), Some(failure)) = (&done, &self.0.failure) else {
-            return done;
+    fn outlive(
+        &self,
+        done: Result<(), BackendError>,
+        op: impl FnOnce() -> Op,
+    ) -> Result<(), BackendError> {
+        let (error, failure) = match (done, &self.0.failure) {
+            (Err(error), Some(failure)) => (error, failure),
+            (done, _) => return done,
         };
         let Ok(stored) = self.0.storage.len() else {
-            return done;
+            return Err(error);
         };
         let mut log = self.0.log.write().unwrap_or_else(PoisonError::into_inner);
         let log = log.get_or_insert(Log {
@@ -176,7 +181,7 @@ impl<B: StorageBackend> DeferredWrites<B> {
             ops: Vec::new(),
         });
         log.push(op());
-        failure.set(error);
+        failure.set(&error.into());
         Ok(())
     }
 
@@ -238,7 +243,7 @@ fn overlap(start: u64, len: usize, other: u64, other_len: usize) -> Range<usize>
 /// Implements the methods of [`StorageBackend`] that lock and close a file, for a wrapper of `self.0.storage`.
 macro_rules! forward_locks {
     () => {
-        fn close(&self) -> io::Result<()> {
+        fn close(&self) -> Result<(), BackendError> {
             self.0.storage.close()
         }
 
@@ -282,7 +287,7 @@ macro_rules! forward_locks {
 pub(super) use forward_locks;
 
 impl<B: StorageBackend> StorageBackend for DeferredWrites<B> {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         let log = self.0.log.read().unwrap_or_else(PoisonError::into_inner);
         match &*log {
             Some(log) => Ok(log.len),
@@ -290,37 +295,37 @@ impl<B: StorageBackend> StorageBackend for DeferredWrites<B> {
         }
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let read = self.read_unverified(offset, out);
         self.0.monitor.verify(offset, out, read)?;
         match out.try_into() {
-            Ok(header) if offset == 0 => self.check_header(header),
+            Ok(header) if offset == 0 => Ok(self.check_header(header)?),
             _ => Ok(()),
         }
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         if self.holds(|| Op::Len(len)) {
             return Ok(());
         }
         self.outlive(self.0.storage.set_len(len), || Op::Len(len))
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         if self.holds(|| Op::Sync) {
             return Ok(());
         }
         self.outlive(self.0.storage.sync_data(), || Op::Sync)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         // A library user may build with a later redb, whose files could be neither verified nor repaired.
         if offset == 0
             && let Some(header) = data.first_chunk()
             && let Some(version) = Header(*header).unknown_version()
         {
             let cause = format!("redb writes file format {version}, expected {VERSION}");
-            return Err(io::Error::new(io::ErrorKind::Unsupported, cause));
+            return Err(io::Error::new(io::ErrorKind::Unsupported, cause).into());
         }
         self.0.monitor.record(offset, data);
         if self.holds(|| Op::Write(offset, data.to_vec())) {

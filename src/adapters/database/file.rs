@@ -288,7 +288,7 @@ pub(super) fn create_in<K: Kind>(
 
 fn file_storage(file: File) -> Result<Storage, redb::Error> {
     let handle = file.try_clone()?;
-    Ok((Box::new(FileBackend::new(file)?), Some(handle)))
+    Ok((Box::new(FileBackend::new(file)), Some(handle)))
 }
 
 pub(super) fn folder_of(path: &Path) -> &Path {

@@ -245,7 +245,7 @@ fn write_checkpoint(to: &WriteTransaction, checkpoint: Checkpoint) -> Result<(),
 }
 
 pub(super) fn read_checkpoint(from: &ReadTransaction) -> Result<Option<Checkpoint>, Flaw> {
-    let record = from.open_table(META)?.get(CHECKPOINT)?;
+    let record = from.open_table(META)?.get_owned(CHECKPOINT)?;
     let invalid = || Flaw::Record(format!("record {CHECKPOINT} of table meta is invalid"));
     record
         .map(|record| decode_checkpoint(record.value()).ok_or_else(invalid))

@@ -53,6 +53,7 @@ impl Inner {
         self.unsynced_bytes.store(0, Relaxed);
         self.storage
             .sync_data()
+            .map_err(io::Error::from)
             .and_then(|()| self.check_path())
             .inspect_err(|error| self.failure.set(error))?;
         // After a failed sync, the system may have dropped pages that a later one would not report.
@@ -206,7 +207,7 @@ impl wal::File for &Inner {
     type Error = io::Error;
 
     fn size(&self) -> io::Result<u64> {
-        self.storage.len()
+        Ok(self.storage.len()?)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
@@ -215,7 +216,7 @@ impl wal::File for &Inner {
         missing.fill(0);
         let pages = out.chunks_mut(PAGE_SIZE);
         for (offset, page) in (offset..).step_by(PAGE_SIZE).zip(pages) {
-            match self.storage.read(offset, page) {
+            match self.storage.read(offset, page).map_err(io::Error::from) {
                 Err(error) if is_media_error(&error) => page.fill(0),
                 read => read?,
             }
@@ -229,7 +230,7 @@ impl wal::File for &Inner {
         if self.file.is_none() && end > self.size()? {
             self.set_size(end)?;
         }
-        self.storage.write(offset, data)
+        Ok(self.storage.write(offset, data)?)
     }
 
     fn write_durably(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
@@ -283,7 +284,7 @@ impl wal::File for &Inner {
     }
 
     fn set_size(&mut self, size: u64) -> io::Result<()> {
-        self.storage.set_len(size)
+        Ok(self.storage.set_len(size)?)
     }
 
     fn sync(&mut self) -> io::Result<()> {
@@ -292,20 +293,20 @@ impl wal::File for &Inner {
 }
 
 impl StorageBackend for LoggedFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         let wal = locked(&self.0.wal);
         let len = self.0.storage.len()?;
         Ok(wal.as_ref().map_or(len, |wal| wal.database_len().min(len)))
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.0.storage.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let resize = self.change(|wal, file| match wal {
             Some(wal) => wal.begin_resize(file, len).map(Some),
-            None => file.storage.set_len(len).map(|()| None),
+            None => Ok(file.storage.set_len(len).map(|()| None)?),
         })?;
         let Some(mut resize) = resize else {
             return Ok(());
@@ -319,11 +320,11 @@ impl StorageBackend for LoggedFile {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_storage()
+    fn sync_data(&self) -> Result<(), BackendError> {
+        Ok(self.0.sync_storage()?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.0.storage.write(offset, data)?;
         let unsynced_bytes = self.0.unsynced_bytes.fetch_add(data.len(), Relaxed);
         if unsynced_bytes >= BYTES_PER_SYNC && self.0.has_appended.swap(false, Relaxed) {

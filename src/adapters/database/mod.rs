@@ -231,7 +231,8 @@ impl<S: Schema> Database<S> {
     /// Returns the free pages of the file to the file system. All writes must be synced.
     pub(crate) fn compact(&mut self) -> Result<(), Error> {
         self.refuse_if_stopped()?;
-        let compacted = self.redb.compact().map_err(redb::Error::from);
+        let compacted = self.redb.compact(redb::CompactionMode::Balanced);
+        let compacted = compacted.map_err(redb::Error::from);
         let compacted = compacted.and_then(|_| Ok(self.image.failure.check()?));
         compacted.map_err(|error| self.stop(&error))
     }

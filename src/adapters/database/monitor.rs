@@ -127,7 +127,7 @@ impl Monitor {
 /// Returns the index and checksum of each block of `data`. redb reads and writes whole pages, except for the header in
 /// block 0, which has its own checksums.
 fn checksums(offset: u64, data: &[u8]) -> impl Iterator<Item = (usize, u32)> {
-    let blocks = ((offset / PAGE_SIZE as u64) as usize..).zip(data.chunks_exact(PAGE_SIZE));
+    let blocks = ((offset / PAGE_SIZE as u64) as usize..).zip(data.as_chunks::<PAGE_SIZE>().0);
     let blocks = blocks.filter(|(index, _)| *index > 0);
     blocks.map(|(index, block)| (index, crc32fast::hash(block).max(UNKNOWN + 1)))
 }

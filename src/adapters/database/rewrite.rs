@@ -34,14 +34,14 @@ pub(super) fn rewrite_unsynced(
             });
         }
         visit_pages(held, opened, &durable, |offset, page| {
-            file.write(offset, page)
+            Ok(file.write(offset, page)?)
         })?;
         file.sync_data()?;
     }
     // redb's first action is to write and sync its header, but that need not include the log's anchors.
     let mut first_page = [0; PAGE_SIZE];
     file.read(0, &mut first_page)?;
-    file.write(0, &first_page)
+    Ok(file.write(0, &first_page)?)
 }
 
 /// Passes the offset and content of each page of a commit to `visit`, except for the subtrees at the `skipped` offsets.

@@ -10,7 +10,9 @@ use std::sync::{Arc, Mutex};
 
 use concord_counter::wal::Recovered;
 use data_encoding::HEXLOWER;
-use redb::{Key, StorageBackend, TableDefinition, TableHandle as _, Value, WriteTransaction};
+use redb::{
+    BackendError, Key, StorageBackend, TableDefinition, TableHandle as _, Value, WriteTransaction,
+};
 
 use super::file::unknown_version;
 use super::log;
@@ -101,7 +103,7 @@ impl Salvage {
             Err(TryLockError::Error(source)) => return Err(failed(source)),
         };
         let file = ReadOnlyFile(Arc::new(Mutex::new(file)));
-        let len = file.len().map_err(failed)?;
+        let len = file.len().map_err(|error| failed(error.into()))?;
         let mut header = Header([0; HEADER_SIZE]);
         let stored = len.min(HEADER_SIZE as u64) as usize;
         let is_unreadable = file.read(0, &mut header.0[..stored]).is_err();
@@ -421,26 +423,26 @@ fn shown(key: &[u8]) -> String {
 struct ReadOnlyFile(Arc<Mutex<LockedFile>>);
 
 impl StorageBackend for ReadOnlyFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(locked(&self.0).file().metadata()?.len())
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let guard = locked(&self.0);
         let mut file = guard.file();
         file.seek(SeekFrom::Start(offset))?;
-        file.read_exact(out)
+        Ok(file.read_exact(out)?)
     }
 
-    fn set_len(&self, _: u64) -> io::Result<()> {
-        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    fn set_len(&self, _: u64) -> Result<(), BackendError> {
+        Err(io::Error::from(io::ErrorKind::ReadOnlyFilesystem).into())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, _: u64, _: &[u8]) -> io::Result<()> {
-        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    fn write(&self, _: u64, _: &[u8]) -> Result<(), BackendError> {
+        Err(io::Error::from(io::ErrorKind::ReadOnlyFilesystem).into())
     }
 }

@@ -206,7 +206,7 @@ pub(crate) fn read_format(from: &ReadTransaction) -> Result<Option<String>, redb
 
 /// Returns the cluster name that the file records, if any.
 pub(crate) fn read_cluster(from: &ReadTransaction) -> Result<Option<ClusterName>, Flaw> {
-    let Some(name) = from.open_table(META)?.get(CLUSTER)? else {
+    let Some(name) = from.open_table(META)?.get_owned(CLUSTER)? else {
         return Ok(None);
     };
     let name = String::from_utf8_lossy(name.value()).parse::<ClusterName>();

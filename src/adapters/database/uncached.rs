@@ -74,7 +74,7 @@ impl Uncached {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let read = self.file.read(offset, out);
+        let read = self.file.read(offset, out).map_err(io::Error::from);
         self.monitor.verify(offset, out, read)
     }
 }

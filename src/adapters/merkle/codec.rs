@@ -35,7 +35,7 @@ impl Bytes for value::Bytes {
     }
 
     fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        Some(Self::from_slice(bytes))
+        Some(Self::from(bytes))
     }
 }
 

@@ -215,6 +215,10 @@ impl Identity {
             roots.add(root).map_err(|error| of_root(&error))?;
         }
         let roots = Arc::new(roots);
+        #[expect(
+            deprecated,
+            reason = "aws-lc, which has post-quantum key exchange, is a large C build"
+        )]
         let provider = Arc::new(ring::default_provider());
         let verifier =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))

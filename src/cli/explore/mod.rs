@@ -255,7 +255,7 @@ impl Explorer<'_> {
                 Reply::wrong_method("GET, HEAD")
             }
             ("POST", "/walk") => match self.take(body) {
-                Ok(walk) => Reply::ok(HTML, page::render(&walk)),
+                Ok(walk) => Reply::ok(HTML, page::render(walk)),
                 Err(why) => Reply::error(400, why),
             },
             (_, "/walk") => Reply::wrong_method("POST"),
@@ -283,13 +283,13 @@ impl Explorer<'_> {
         json!({"done": is_done, "finished": partial.finished, "text": text}).to_string()
     }
 
-    fn take(&self, body: &[u8]) -> Result<maud::Markup, String> {
+    fn take(&self, body: &[u8]) -> Result<maud::Html, String> {
         let taken: WalkRequest = serde_json::from_slice(body).map_err(|error| error.to_string())?;
         self.walk(&taken)
     }
 
     /// Executes the requested actions and renders the walk.
-    fn walk(&self, taken: &WalkRequest) -> Result<maud::Markup, String> {
+    fn walk(&self, taken: &WalkRequest) -> Result<maud::Html, String> {
         let name = |variant: &Option<&'static str>| variant.unwrap_or(CORRECT);
         let mut variants = self.selected.variants.iter();
         let variant = variants.find(|variant| name(variant) == taken.variant);

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use concord_logs::history::{Operation, Relation, Violation};
 use concord_search::readable::cut;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::text::counted;
 
@@ -208,7 +208,7 @@ impl Chain {
     }
 
     /// Returns the items of the legend for the relations that occur.
-    pub(super) fn legend(&self) -> Markup {
+    pub(super) fn legend(&self) -> Html {
         let mut seen = HashSet::new();
         let styles = self.arrows.iter().map(|arrow| style(arrow.relation));
         html! {
@@ -225,7 +225,7 @@ impl Chain {
     }
 
     /// Returns the drawing, whose origin is the top left corner of the first lane.
-    pub(super) fn drawing(&self) -> Markup {
+    pub(super) fn drawing(&self) -> Html {
         let mut tops = Vec::new();
         let mut height = 0;
         for row in &self.rows {
@@ -247,7 +247,7 @@ impl Chain {
 }
 
 /// Returns the links as a list, with the numbers of their arrows. A long chain loses its middle.
-pub(super) fn words(violation: &Violation) -> Markup {
+pub(super) fn words(violation: &Violation) -> Html {
     let omitted = MAX_LISTED..violation.chain.len().saturating_sub(MAX_LISTED);
     html! {
         @if !violation.chain.is_empty() {
@@ -305,7 +305,7 @@ fn reserve(levels: &mut Vec<Level>, extent: Range<usize>) -> usize {
 }
 
 /// Draws an arrow. `tops` has the upper edge of the bars of each row.
-fn draw(arrow: &Arrow, tops: &[usize]) -> Markup {
+fn draw(arrow: &Arrow, tops: &[usize]) -> Html {
     let Arrow { from, to, .. } = arrow;
     let start = tops[from.row] + if from.row < to.row { BAR_HEIGHT } else { 0 };
     let [tip, base, y] = [0, 8, arrow.distance()].map(|distance| arrow.y(tops, distance));
@@ -320,7 +320,7 @@ fn draw(arrow: &Arrow, tops: &[usize]) -> Markup {
 }
 
 /// Draws the number of an arrow on its horizontal line: near its head, and clear of the vertical lines in `columns`.
-fn number(arrow: &Arrow, tops: &[usize], columns: &HashSet<usize>) -> Markup {
+fn number(arrow: &Arrow, tops: &[usize], columns: &HashSet<usize>) -> Html {
     let from = arrow.from.column;
     let to = arrow.to.column;
     let preferred = from.midpoint(to).clamp(to.saturating_sub(6), to + 6);
@@ -339,7 +339,7 @@ fn number(arrow: &Arrow, tops: &[usize], columns: &HashSet<usize>) -> Markup {
     }
 }
 
-fn mention(operation: &Operation) -> Markup {
+fn mention(operation: &Operation) -> Html {
     html! {
         code { (cut(super::timeline::label(operation, true), MAX_TEXT)) }
         span .quiet { " of process " (cut(operation.process.clone(), MAX_TEXT)) }

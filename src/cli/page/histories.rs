@@ -2,7 +2,7 @@
 
 use concord_logs::conformance::Conformance;
 use concord_logs::history::{History, Report};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::page;
 use super::timeline::timeline;
@@ -14,7 +14,7 @@ pub(crate) struct HistoryView {
     name: String,
     /// The verdict, or `None` if the history could not be checked.
     verdict: Option<Conformance>,
-    content: Markup,
+    content: Html,
 }
 
 impl HistoryView {
@@ -55,7 +55,7 @@ impl HistoryView {
     }
 }
 
-fn verdict(verdict: Option<Conformance>) -> Markup {
+fn verdict(verdict: Option<Conformance>) -> Html {
     html! {
         @match verdict {
             Some(Conformance::Conforms) => span .good { "✓ conforms" },
@@ -85,5 +85,5 @@ pub(crate) fn histories(program: &str, model: &str, views: &[HistoryView]) -> St
             @for (at, view) in &views { section .view id={ "history-" (at) } { (view.content) } }
         }
     };
-    page(program, model, STYLE, &content)
+    page(program, model, STYLE, content)
 }

@@ -1,7 +1,7 @@
 //! The page of `concord validate`: the verdict on each log, and the coverage of the model.
 
 use concord_logs::conformance::{Coverage, Validated};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::page;
 use super::paths::{counterexample, title};
@@ -49,10 +49,10 @@ pub(crate) fn logs(
             }
         }
     };
-    page(program, model, "", &content)
+    page(program, model, "", content)
 }
 
-fn table(coverage: &Coverage) -> Markup {
+fn table(coverage: &Coverage) -> Html {
     html! {
         h3 { "Coverage" }
         @if !coverage.complete { p .open { (PARTIAL) } }

@@ -16,7 +16,7 @@ use concord_checker::engine::{Judgement, Run};
 use concord_search::counterexample::format::{CORRECT, Counterexample};
 use concord_search::counterexample::sequence::Sequence;
 use concord_search::readable::visible_lines;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::check::saved;
 use crate::registry::Selected;
@@ -62,7 +62,7 @@ fn has_passed(run: &Run) -> bool {
 }
 
 /// Renders the restrictions and warnings that qualify a run's verdict.
-fn caveats(run: &Run) -> Markup {
+fn caveats(run: &Run) -> Html {
     html! { @for line in text::caveats(run) { div .quiet { (line) } } }
 }
 
@@ -79,7 +79,7 @@ impl<'a> ModelView<'a> {
         }
     }
 
-    fn caveat(&self) -> Markup {
+    fn caveat(&self) -> Html {
         html! { @if let Some(caveat) = self.selected.subject.caveat() { div { (caveat) } } }
     }
 
@@ -113,7 +113,7 @@ impl<'a> ModelView<'a> {
     }
 
     /// Renders the defect of a run's variant, so that its counterexample is not mistaken for one of the correct model.
-    fn defect(&self, run: &Run) -> Markup {
+    fn defect(&self, run: &Run) -> Html {
         let mut variants = self.selected.subject.faults().iter();
         let variant = variants.find(|variant| variant.name == run.variant);
         html! {
@@ -131,11 +131,11 @@ pub(crate) fn report(program: &str, models: &[ModelView<'_>]) -> String {
         several => format!("{} models", several.len()),
     };
     let content = models::models(program, models, Mode::default());
-    page(program, &title, "", &content)
+    page(program, &title, "", content)
 }
 
 /// Returns the page of `explore` before any check has finished. The script replaces its results with [`fragment`].
-pub(crate) fn explorer(program: &str, selected: &[Selected], walk: &Markup) -> String {
+pub(crate) fn explorer(program: &str, selected: &[Selected], walk: &Html) -> String {
     let mode = Mode {
         is_served: true,
         is_running: true,
@@ -146,22 +146,22 @@ pub(crate) fn explorer(program: &str, selected: &[Selected], walk: &Markup) -> S
         div #report { (models::models(program, &views, mode)) }
         section #by-hand .view { (walk) }
     };
-    page(program, selected[0].subject.name(), "", &content)
+    page(program, selected[0].subject.name(), "", content)
 }
 
 /// Returns the navigation and the views of models, without the enclosing page.
 pub(crate) fn fragment(program: &str, views: &[ModelView<'_>], mode: Mode<'_>) -> String {
-    render(&models::models(program, views, mode))
+    render(models::models(program, views, mode))
 }
 
 /// Converts markup to HTML without control characters. JSON in an attribute must have passed through `escape::json`, or
 /// this would change it.
-pub(crate) fn render(markup: &Markup) -> String {
-    visible_lines(&markup.0)
+pub(crate) fn render(markup: Html) -> String {
+    visible_lines(&markup.into_string())
 }
 
 /// Returns a whole page. `style` is added to the common style sheet.
-fn page(program: &str, title: &str, style: &str, content: &Markup) -> String {
+fn page(program: &str, title: &str, style: &'static str, content: Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -170,12 +170,12 @@ fn page(program: &str, title: &str, style: &str, content: &Markup) -> String {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta http-equiv="Content-Security-Policy" content=(POLICY);
                 title { (visible_lines(&format!("{program}: {title}"))) }
-                style { (PreEscaped(STYLE)) (PreEscaped(style)) }
+                style { (Html::from_already_escaped_const(STYLE)) (Html::from_already_escaped_const(style)) }
             }
             body {
-                (PreEscaped(Sequence::page_style()))
-                (PreEscaped(render(content)))
-                script { (PreEscaped(SCRIPT)) }
+                (Html::from_already_escaped(Sequence::page_style()))
+                (Html::from_already_escaped(render(content)))
+                script { (Html::from_already_escaped_const(SCRIPT)) }
             }
         }
     };

@@ -4,7 +4,7 @@ use concord_checker::engine::{PropertyVerdict, Run, Strategy};
 use concord_checker::registry::{Origin, Property, Status, Variant};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Verdict;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::overview::overview;
 use super::paths::{counterexample, title};
@@ -12,7 +12,7 @@ use super::{Mode, ModelView, caveats, has_passed, shortest};
 use crate::check::verdict;
 use crate::text::{bounds, counted, grouped};
 
-pub(super) fn models(program: &str, models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
+pub(super) fn models(program: &str, models: &[ModelView<'_>], mode: Mode<'_>) -> Html {
     html! {
         nav aria-label="Models" {
             h1 { (program) }
@@ -65,7 +65,7 @@ fn groups<'a>(model: &'a ModelView<'_>) -> Vec<(&'static str, Vec<&'a Variant>)>
 }
 
 /// Renders a model's navigation tree: groups, their variants, and each variant's counterexamples.
-fn model_links(model: &ModelView<'_>) -> Markup {
+fn model_links(model: &ModelView<'_>) -> Html {
     let name = model.selected.subject.name();
     let properties = |run: &Run| {
         html! {
@@ -122,7 +122,7 @@ pub(super) fn id_of(found: &Counterexample) -> String {
 }
 
 /// Renders the model's worst verdict, or a check mark once all its checks have passed.
-pub(super) fn summary(model: &ModelView<'_>) -> Markup {
+pub(super) fn summary(model: &ModelView<'_>) -> Html {
     html! {
         @if let Some(run) = model.worst() { (mark(run)) }
         @else if model.runs.len() == model.selected.variants.len() { span .good { "✓" } }
@@ -130,7 +130,7 @@ pub(super) fn summary(model: &ModelView<'_>) -> Markup {
 }
 
 /// Renders the verdict of a run with a symbol, so that it does not rely on colour.
-pub(super) fn mark(run: &Run) -> Markup {
+pub(super) fn mark(run: &Run) -> Html {
     match verdict(run).0 {
         word @ ("holds" | "verified" | "proved" | "caught") => html! { span .good { "✓ " (word) } },
         word @ "inconclusive" => html! { span .open { "? " (word) } },
@@ -138,7 +138,7 @@ pub(super) fn mark(run: &Run) -> Markup {
     }
 }
 
-fn model_section(model: &ModelView<'_>) -> Markup {
+fn model_section(model: &ModelView<'_>) -> Html {
     let subject = &model.selected.subject;
     let groups = groups(model);
     html! {
@@ -173,7 +173,7 @@ fn model_section(model: &ModelView<'_>) -> Markup {
     }
 }
 
-pub(super) fn property_table(model: &ModelView<'_>) -> Markup {
+pub(super) fn property_table(model: &ModelView<'_>) -> Html {
     html! {
         h3 { "Properties" }
         div .wide { table {
@@ -183,7 +183,7 @@ pub(super) fn property_table(model: &ModelView<'_>) -> Markup {
     }
 }
 
-fn property_row(model: &ModelView<'_>, property: &Property) -> Markup {
+fn property_row(model: &ModelView<'_>, property: &Property) -> Html {
     let correct = model.correct();
     let of = |run: &'_ Run| -> Option<PropertyVerdict> {
         let mut properties = run.properties.iter();
@@ -217,7 +217,7 @@ fn property_row(model: &ModelView<'_>, property: &Property) -> Markup {
 }
 
 /// Renders the verdict on one property of a run.
-pub(super) fn verdict_mark(run: &Run, verdict: Verdict) -> Markup {
+pub(super) fn verdict_mark(run: &Run, verdict: Verdict) -> Html {
     let (class, text) = match verdict {
         Verdict::Holds if run.strategy == Strategy::Pairs => ("good", "✓ verified"),
         Verdict::Holds => ("good", "✓ holds"),
@@ -230,7 +230,7 @@ pub(super) fn verdict_mark(run: &Run, verdict: Verdict) -> Markup {
 }
 
 /// Renders `text` as a link to the run's counterexample for `property`, if there is one.
-fn link(run: &Run, property: &str, text: &str) -> Markup {
+fn link(run: &Run, property: &str, text: &str) -> Html {
     let mut found = run.counterexamples.iter();
     let found = found.find(|found| found.property == property);
     html! {
@@ -243,7 +243,7 @@ fn link(run: &Run, property: &str, text: &str) -> Markup {
 }
 
 /// Renders the number of transitions of each action kind.
-fn coverage(run: &Run) -> Markup {
+fn coverage(run: &Run) -> Html {
     let actions = &run.actions;
     let max = actions.values().copied().max().unwrap_or(0).max(1);
     html! {
@@ -265,7 +265,7 @@ fn coverage(run: &Run) -> Markup {
     }
 }
 
-fn variant_row(variant: &Variant, run: Option<&Run>) -> Markup {
+fn variant_row(variant: &Variant, run: Option<&Run>) -> Html {
     html! {
         tr {
             th scope="row" {

@@ -3,14 +3,14 @@
 use concord_checker::engine::{Judgement, Run};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Verdict;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::models::{id, id_of, mark, property_table, summary, verdict_mark};
 use super::paths::{counterexample, title};
 use super::{Mode, ModelView, caveats, has_passed, shortest};
 use crate::text::{counted, grouped};
 
-pub(super) fn overview(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
+pub(super) fn overview(models: &[ModelView<'_>], mode: Mode<'_>) -> Html {
     let mut sorted = Vec::from_iter(models);
     sorted.sort_by_key(|model| model.worst().is_none());
     html! {
@@ -44,7 +44,7 @@ pub(super) fn overview(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
     }
 }
 
-fn headline(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
+fn headline(models: &[ModelView<'_>], mode: Mode<'_>) -> Html {
     let total: usize = models
         .iter()
         .map(|model| model.selected.variants.len())
@@ -71,7 +71,7 @@ fn headline(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
     }
 }
 
-fn model_row(model: &ModelView<'_>, mode: Mode<'_>) -> Markup {
+fn model_row(model: &ModelView<'_>, mode: Mode<'_>) -> Html {
     let name = model.selected.subject.name();
     let variants = model.selected.variants.iter().flatten().count();
     let runs = model.runs.iter().filter(|run| !run.is_correct());

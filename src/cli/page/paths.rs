@@ -6,7 +6,7 @@ use concord_search::counterexample::format::{Counterexample, Step, run_name};
 use concord_search::counterexample::sequence::Sequence;
 use concord_search::counterexample::walk::Walk;
 use concord_search::readable::{escape, lines};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use super::views;
 use crate::text::counted;
@@ -30,7 +30,7 @@ pub(super) fn counterexample(
     found: &Counterexample,
     explanation: Option<&Explanation>,
     is_served: bool,
-) -> Markup {
+) -> Html {
     html! {
         @if let Some(explanation) = explanation {
             (cause(found, explanation))
@@ -42,7 +42,7 @@ pub(super) fn counterexample(
 }
 
 /// Renders the values that violate the property, followed by the property's statement.
-fn cause(found: &Counterexample, explanation: &Explanation) -> Markup {
+fn cause(found: &Counterexample, explanation: &Explanation) -> Html {
     html! {
         div .violation {
             @if !explanation.cause.is_empty() { p .cause { (explanation.cause) } }
@@ -60,7 +60,7 @@ fn path(
     explanation: &Explanation,
     found: Option<&Counterexample>,
     is_served: bool,
-) -> Markup {
+) -> Html {
     let sequence = found.map_or(Sequence::new(steps, explanation), |found| {
         Sequence::of(found, explanation)
     });
@@ -92,7 +92,7 @@ fn path(
             @if !explanation.lanes.is_empty() {
                 figure {
                     // `to_svg` escapes the model's texts.
-                    (PreEscaped(sequence.embedded().to_svg()))
+                    (Html::from_already_escaped(sequence.embedded().to_svg()))
                     figcaption { @for entry in LEGEND { span { (entry) } " " } }
                 }
             }
@@ -146,7 +146,7 @@ fn end(found: Option<&Counterexample>, at: usize, steps: usize) -> Option<String
 
 /// Renders a manual walk with its enabled actions. `saved` is the walk as a file, and `beginning` the index of its
 /// initial state.
-pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Saved) -> Markup {
+pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Saved) -> Html {
     let found = &saved.counterexample;
     let violation = saved
         .explanation

@@ -8,7 +8,7 @@ use std::iter::repeat_n;
 
 use concord_logs::history::{Operation, Outcome, Violation};
 use concord_search::readable::cut;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use super::chain::{Chain, Place, words};
@@ -321,7 +321,7 @@ fn caption(bars: &[Bar<'_>], total: usize, violation: Option<&Violation>) -> Str
     text + ". Time runs to the right, in order but not to scale. Point at a bar for its times and lines."
 }
 
-pub(super) fn timeline(operations: &[Operation], violation: Option<&Violation>) -> Markup {
+pub(super) fn timeline(operations: &[Operation], violation: Option<&Violation>) -> Html {
     let bars = select(operations, violation);
     let axis = Axis::new(&bars);
     let gaps = bars.iter().filter(|bar| bar.follows_gap);

@@ -1,14 +1,14 @@
 //! The table that compares the replicas' views of one state.
 
 use concord_search::readable::edits;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum size of the table for a longest common subsequence. Beyond it, all tokens between the common prefix
 /// and suffix are marked.
 const MAX_CELLS: usize = 100_000;
 
 /// Returns the table for the state at index `at` of `Explanation::views`, or nothing if that state has no views.
-pub(super) fn table(views: &[Vec<(String, String)>], at: usize) -> Markup {
+pub(super) fn table(views: &[Vec<(String, String)>], at: usize) -> Html {
     let now = views.get(at).map_or(&[][..], Vec::as_slice);
     let before = at.checked_sub(1).and_then(|at| views.get(at));
     let texts = Vec::from_iter(now.iter().map(|(_, view)| &**view));
@@ -51,7 +51,7 @@ fn reference<'a>(view: &str, all: &[&'a str]) -> Option<&'a str> {
 }
 
 /// Renders `view`, and highlights the tokens that `other` lacks.
-fn marked(view: &str, other: &str) -> Markup {
+fn marked(view: &str, other: &str) -> Html {
     let own = tokens(view);
     let flagged = Vec::from_iter(own.iter().zip(common(&own, &tokens(other))));
     html! {

@@ -277,11 +277,13 @@ fn trait_members(
 /// A trait's method hides an inherent one if it takes `self` by value instead of by reference, or by a shared
 /// reference instead of a mutable one. Returns calls that are ambiguous if the type has such a method from elsewhere.
 fn guard(block: &syn::ItemImpl, signature: &syn::Signature) -> Option<TokenStream> {
-    let receiver = signature.receiver().filter(|it| it.reference.is_some())?;
+    let syn::ReceiverKind::Reference(_, _, mutability) = signature.receiver()?.kind else {
+        return None;
+    };
     let (parameters, _, conditions) = block.generics.split_for_impl();
     let kind = &block.self_ty;
     let name = &signature.ident;
-    let shared = receiver.mutability.map(|_| quote!((&it).#name();));
+    let shared = mutability.map(|_| quote!((&it).#name();));
     let header = quote!(fn guard #parameters (it: #kind) #conditions);
     let header = replace(&header, &|token| {
         if token.to_string() == "Self" {

@@ -252,9 +252,20 @@ fn name_of(kind: &Type) -> String {
     }
 }
 
+/// Returns the type of `self` in a method.
+fn type_of(receiver: &syn::Receiver) -> syn::Type {
+    match &receiver.kind {
+        syn::ReceiverKind::Reference(_, lifetime, mutability) => {
+            syn::parse_quote!(&#lifetime #mutability Self)
+        }
+        syn::ReceiverKind::Typed(_, kind) => (**kind).clone(),
+        _ => syn::parse_quote!(Self),
+    }
+}
+
 /// Returns the name of the trait that a block implements, which is empty for an inherent block.
 fn trait_of(block: &ItemImpl) -> String {
-    let last = block.trait_.as_ref().and_then(|it| it.1.segments.last());
+    let last = block.trait_.as_ref().and_then(|it| it.0.segments.last());
     text_of(&last.map(|last| &last.ident))
 }
 

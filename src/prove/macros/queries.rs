@@ -4,7 +4,7 @@
 use proc_macro2::TokenStream;
 use quote::quote;
 use syn::visit::{self, Visit};
-use syn::{Attribute, Expr, FnArg, ImplItemFn, Item, ItemImpl, Lit, Meta, Type};
+use syn::{Attribute, Expr, FnArg, ImplItemFn, Item, ItemImpl, Lit, Meta, ReceiverKind, Type};
 
 use crate::tokens::{text_of, words};
 use crate::{blocks, is_public, methods, owner_of, rule_of, trait_of};
@@ -19,7 +19,7 @@ pub(crate) fn implement(rule: &ItemImpl, items: &[Item]) -> TokenStream {
         let declares = |item: &Item| matches!(item, Item::Trait(it) if it.ident == trait_of(block) && is_public(&it.vis));
         let path = match &block.trait_ {
             None => quote!(Self),
-            Some((_, path, _)) if items.iter().any(declares) => quote!(<Self as #path>),
+            Some((path, _)) if items.iter().any(declares) => quote!(<Self as #path>),
             _ => continue,
         };
         for method in methods(block).filter(|it| block.trait_.is_some() || is_public(&it.vis)) {
@@ -42,22 +42,26 @@ pub(crate) fn implement(rule: &ItemImpl, items: &[Item]) -> TokenStream {
 fn query(owner: &str, path: &TokenStream, method: &ImplItemFn) -> Option<TokenStream> {
     let signature = &method.sig;
     let receiver = signature.receiver()?;
-    let changes_state = receiver.reference.is_some() && receiver.mutability.is_some();
+    let changes_state = matches!(receiver.kind, ReceiverKind::Reference(_, _, Some(_)));
     let mut types = OpaqueTypes::default();
     types.visit_signature(signature);
     let is_opaque = types.is_found
         || signature.asyncness.is_some()
-        || receiver.colon_token.is_some()
+        || !matches!(
+            receiver.kind,
+            ReceiverKind::Value | ReceiverKind::Reference(..)
+        )
         || signature.generics.where_clause.is_some()
         || !signature.generics.params.is_empty();
     if changes_state || is_opaque || method.attrs.iter().any(documents_panics) {
         return None;
     }
+    let state = crate::type_of(receiver);
     let mut parameters = Vec::new();
     let mut arguments = Vec::new();
     for (at, parameter) in signature.inputs.iter().enumerate() {
         let (label, kind) = match parameter {
-            FnArg::Receiver(receiver) => ("state".to_owned(), &*receiver.ty),
+            FnArg::Receiver(_) => ("state".to_owned(), &state),
             FnArg::Typed(typed) => (words(&typed.pat).join(" "), &*typed.ty),
         };
         let (borrow, kind) = match kind {
@@ -116,9 +120,9 @@ impl Visit<'_> for OpaqueTypes {
     fn visit_type(&mut self, kind: &Type) {
         self.is_found |= match kind {
             // A proof cannot make up a function or an iterator, and a returned one would not run.
-            Type::BareFn(_) | Type::ImplTrait(_) | Type::TraitObject(_) => true,
+            Type::FnPtr(_) | Type::ImplTrait(_) | Type::TraitObject(_) => true,
             // An associated type cannot be named outside of its trait.
-            Type::Path(syn::TypePath { qself, path }) if self.is_in_parameter => {
+            Type::Path(syn::TypePath { qself, path, .. }) if self.is_in_parameter => {
                 qself.is_some() || path.segments.len() > 1 && path.segments[0].ident == "Self"
             }
             _ => false,

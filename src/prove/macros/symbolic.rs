@@ -22,7 +22,7 @@ pub(crate) fn convert(mut item: Item) -> Item {
         Item::Struct(syn::ItemStruct { attrs, vis, .. })
         | Item::Enum(syn::ItemEnum { attrs, vis, .. }) => {
             let names = data::derived(attrs).filter_map(|mut path| path.segments.pop());
-            let derives: Vec<_> = names.filter(|name| is_kept(&name.value().ident)).collect();
+            let derives: Vec<_> = names.filter(|name| is_kept(&name.ident)).collect();
             attrs.retain(is_lint_level);
             attrs.push(parse_quote!(#[derive(#(#derives),*)]));
             *vis = parse_quote!(pub);
@@ -195,7 +195,11 @@ impl VisitMut for Converter {
         }
     }
 
-    fn visit_pat_mut(&mut self, _: &mut syn::Pat) {}
+    fn visit_pat_mut(&mut self, pattern: &mut syn::Pat) {
+        if let syn::Pat::Guard(guarded) = pattern {
+            self.visit_expr_mut(&mut guarded.guard);
+        }
+    }
     fn visit_type_mut(&mut self, _: &mut Type) {}
     fn visit_path_mut(&mut self, _: &mut syn::Path) {}
 }

@@ -34,12 +34,12 @@ impl Node {
 /// assert!(other < one);
 /// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Clock(SmallVec<[u64; 4]>);
+pub struct Clock(SmallVec<u64, 4>);
 
 impl Clock {
     /// Returns a clock with all entries 0.
     pub fn zero(members: usize) -> Self {
-        Self(SmallVec::from_elem(0, members))
+        Self(std::iter::repeat_n(0, members).collect())
     }
 
     /// Creates a clock from entries in member order.

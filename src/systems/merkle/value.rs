@@ -3,11 +3,11 @@
 use smallvec::SmallVec;
 
 /// The bytes of a value. An eight-byte total is stored inline.
-pub type Bytes = SmallVec<[u8; 16]>;
+pub type Bytes = SmallVec<u8, 16>;
 
 /// Encodes a total as eight big-endian bytes.
 pub fn encode(value: u64) -> Bytes {
-    Bytes::from_slice(&value.to_be_bytes())
+    Bytes::from(&value.to_be_bytes())
 }
 
 /// Decodes the first eight bytes as big-endian. Shorter input decodes to 0, and extra bytes are ignored.

@@ -163,7 +163,7 @@ fn format(file: &Path) -> String {
     let database = redb::Database::open(file).unwrap();
     let meta = TableDefinition::<&str, &[u8]>::new("meta");
     let meta = database.begin_read().unwrap().open_table(meta).unwrap();
-    String::from_utf8(meta.get("format").unwrap().unwrap().value().to_vec()).unwrap()
+    String::from_utf8(meta.get_owned("format").unwrap().unwrap().value().to_vec()).unwrap()
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! Commits of many keys, which a file keeps as sorted runs.
 
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,7 +13,7 @@ use rand::seq::index::sample;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use redb::backends::InMemoryBackend;
-use redb::{ReadableDatabase, StorageBackend, TableDefinition};
+use redb::{BackendError, ReadableDatabase, StorageBackend, TableDefinition};
 
 use super::durability::NODE;
 use crate::simulated::{self, Crashes, Flush};
@@ -113,23 +112,23 @@ fn commits_are_atomic_under_power_loss() {
 struct Metered(InMemoryBackend, Arc<AtomicUsize>);
 
 impl StorageBackend for Metered {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.0.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.0.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.0.set_len(len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.0.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.1.fetch_add(data.len(), Ordering::Relaxed);
         self.0.write(offset, data)
     }
@@ -183,7 +182,10 @@ fn format_string_marks_files_with_runs() {
         assert!(commit(&open(&file), 0..keys));
         let database = redb::Database::open(&file)?;
         let meta = TableDefinition::<&str, &[u8]>::new("meta");
-        let format = database.begin_read()?.open_table(meta)?.get("format")?;
+        let format = database
+            .begin_read()?
+            .open_table(meta)?
+            .get_owned("format")?;
         Ok(String::from_utf8_lossy(format.expect("it has one").value()).into_owned())
     };
     let formats = [31, 32, 32].map(|keys| format_after(keys).expect("it is intact"));

@@ -5,7 +5,9 @@
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use concord_adapters::{CounterTables, Database, Durability, SharedCounter, StorageBackend};
+use concord_adapters::{
+    BackendError, CounterTables, Database, Durability, SharedCounter, StorageBackend,
+};
 use concord_counter::Generation;
 use concord_counter::transfer::Config;
 use concord_merkle::driver::Backend as _;
@@ -67,30 +69,30 @@ impl Watched {
 }
 
 impl StorageBackend for Watched {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.disk.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.disk.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.disk.set_len(len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut syncs = self.syncs.lock().unwrap();
         syncs.count += 1;
         let failure = syncs.next_failure.take();
         drop(syncs);
         match failure {
-            Some(fail) => Err(fail()),
+            Some(fail) => Err(fail().into()),
             None => self.disk.sync_data(),
         }
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.disk.write(offset, data)
     }
 }

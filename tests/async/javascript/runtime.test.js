@@ -83,8 +83,7 @@ test("an ES module gets virtual timers and randomness, and its copies are collec
 test("requiring an ES module gives a private copy, or is refused in releases that cannot link it", () => {
   const increment = call('return require("./counted.mjs").increment()[0]');
   const answers = converse("probe.js", [start(), increment, start(), increment]);
-  if (Number.parseInt(process.versions.node) < 22) assert.match(answers[1].unsupported, /requiring the ES module counted\.mjs/);
-  else assert.deepEqual([answers[1], answers[3]].map(replyOf), [1, 1]);
+  assert.deepEqual([answers[1], answers[3]].map(replyOf), [1, 1]);
 });
 
 test("equal requests get equal answers in two processes, whatever ran before", () => {

@@ -392,7 +392,7 @@ fn scan_has_the_verdict_of_a_read_of_every_key() {
                 record["found"] = json!(Vec::from_iter(found));
             } else {
                 let key = random.random_range(0..store.len());
-                let value = Some(step).filter(|_| store[key].is_none());
+                let value = store[key].is_none().then_some(step);
                 // Some updates are lost.
                 if random.random_bool(0.9) {
                     store[key] = value;

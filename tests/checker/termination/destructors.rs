@@ -365,7 +365,7 @@ fn command_reports_a_destructor_that_panics_during_unwinding() {
     if let Some(file) = env::var_os(JUNIT) {
         let models = [model("senders", senders(2))];
         let words = ["test".into(), "check".into(), "--junit".into(), file];
-        with_process_console(|console| command_with(models, words, console));
+        let _ = with_process_console(|console| command_with(models, words, console));
         return;
     }
     let folder = tempfile::tempdir().unwrap();

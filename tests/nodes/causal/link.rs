@@ -1,6 +1,8 @@
 //! One-way links between nodes. A link terminates TLS with the certificates of both ends, so that it
 //! can cut, delay and repeat single frames.
 
+#![expect(deprecated, reason = "the nodes use the provider of `ring` too")]
+
 use std::io::{self, Read, Write};
 use std::mem;
 use std::net::{SocketAddr, TcpStream};

@@ -85,6 +85,7 @@ fn waker_can_reenter_the_inbox() {
 /// A task that reads its inbox when it is dropped.
 struct Task(Inbox<u32>, Arc<AtomicU64>);
 
+#[expect(clippy::manual_noop_waker, reason = "its destructor is under test")]
 impl Wake for Task {
     fn wake(self: Arc<Self>) {}
 }

@@ -164,11 +164,15 @@ impl Finder<'_> {
     }
 
     fn arm(&mut self, arm: &syn::Arm, is_caught_below: bool) {
-        let pattern = self.shown(arm.pat.span().byte_range());
+        let (pattern, guard) = match &arm.pat {
+            Pat::Guard(guarded) => (&*guarded.pat, Some(&*guarded.guard)),
+            pattern => (pattern, None),
+        };
+        let pattern = self.shown(pattern.span().byte_range());
         let change = format!("delete match arm {pattern}");
-        match &arm.guard {
-            Some((_, guard)) if has_let(guard) => {}
-            Some((_, guard)) => {
+        match guard {
+            Some(guard) if has_let(guard) => {}
+            Some(guard) => {
                 self.condition(guard, change, "!", " && ");
                 let shown = self.shown(guard.span().byte_range());
                 let change = format!("replace match guard {shown} with true");
@@ -276,7 +280,11 @@ impl<'ast> Visit<'ast> for Finder<'_> {
     }
 
     // Expressions in patterns and types are evaluated at compile time.
-    fn visit_pat(&mut self, _: &'ast Pat) {}
+    fn visit_pat(&mut self, pattern: &'ast Pat) {
+        if let Pat::Guard(guarded) = pattern {
+            self.visit_expr(&guarded.guard);
+        }
+    }
     fn visit_type(&mut self, _: &'ast Type) {}
     fn visit_path(&mut self, _: &'ast syn::Path) {}
     fn visit_attribute(&mut self, _: &'ast Attribute) {}
@@ -372,7 +380,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
     }
 
     fn visit_expr_match(&mut self, expression: &'ast syn::ExprMatch) {
-        let catches_all = |arm: &syn::Arm| arm.guard.is_none() && is_catch_all(&arm.pat);
+        let catches_all = |arm: &syn::Arm| is_catch_all(&arm.pat);
         let last = expression.arms.iter().position(catches_all);
         for (at, arm) in expression.arms.iter().enumerate() {
             self.arm(arm, last.is_some_and(|last| at < last));
@@ -483,6 +491,6 @@ fn is_for_people(item: &syn::ItemImpl) -> bool {
     let name = item
         .trait_
         .as_ref()
-        .and_then(|(_, path, _)| path.segments.last());
+        .and_then(|(path, _)| path.segments.last());
     name.is_some_and(|name| name.ident == "Debug" || name.ident == "Display")
 }

@@ -228,7 +228,7 @@ impl Cluster {
 
     /// Returns the dialer and the listener of a link, if they can exchange updates.
     fn connected(&self, link: &Link) -> Option<[&Process; 2]> {
-        Some([self.process(link.dialer)?, self.process(link.listener)?]).filter(|_| !link.is_cut)
+        (!link.is_cut).then_some([self.process(link.dialer)?, self.process(link.listener)?])
     }
 
     fn has_converged(&self) -> Result<(), String> {

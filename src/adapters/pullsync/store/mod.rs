@@ -258,7 +258,7 @@ impl ChunkStore {
         table: TableDefinition<'_, &'static Hash, V>,
         address: &Address,
     ) -> Result<bool, Flaw> {
-        let cached = from.open_table(table)?.get(&address.0)?;
+        let cached = from.open_table(table)?.get_owned(&address.0)?;
         let cached = cached.map(|record| V::as_bytes(&record.value()).as_ref().to_vec());
         let stored = self.uncached.get(table.name(), &address.0);
         Ok(stored.is_ok_and(|stored| stored == cached))
@@ -432,7 +432,7 @@ impl Storage<Real> for ChunkStore {
 
     fn chunk(&self, address: &Address) -> Result<Option<Chunk<Real>>, StoreError> {
         self.read(|from| {
-            let found = from.open_table(CHUNKS)?.get(&address.0)?;
+            let found = from.open_table(CHUNKS)?.get_owned(&address.0)?;
             Ok(found.map(|found| {
                 let (data, stamp) = found.value();
                 Chunk {
@@ -446,7 +446,7 @@ impl Storage<Real> for ChunkStore {
 
     fn is_upload(&self, address: &Address) -> Result<bool, StoreError> {
         self.read(|from| {
-            let mark = from.open_table(EVICTABLE)?.get(&address.0)?;
+            let mark = from.open_table(EVICTABLE)?.get_owned(&address.0)?;
             let is_evictable = mark.is_some_and(|mark| mark.value());
             Ok(!is_evictable && from.open_table(CHUNKS)?.get(&address.0)?.is_some())
         })
@@ -509,7 +509,7 @@ impl Storage<Real> for ChunkStore {
     fn intervals(&self, peer: &Address, bin: u8) -> Result<Option<IntervalSet>, StoreError> {
         let key = interval_key(peer, bin.into());
         self.read(|from| {
-            let found = from.open_table(INTERVALS)?.get(key.as_str())?;
+            let found = from.open_table(INTERVALS)?.get_owned(key.as_str())?;
             found.map(|found| decode(&key, found.value())).transpose()
         })
     }
@@ -541,7 +541,7 @@ impl Storage<Real> for ChunkStore {
 
     fn epoch_met(&self, peer: &Address) -> Result<Option<u64>, StoreError> {
         self.read(|from| {
-            let met = from.open_table(MET)?.get(&peer.0)?;
+            let met = from.open_table(MET)?.get_owned(&peer.0)?;
             Ok(met.map(|met| met.value()))
         })
     }

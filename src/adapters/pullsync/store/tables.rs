@@ -130,7 +130,7 @@ impl Losses<Real> for Reading<'_> {
     type Error = Flaw;
 
     fn loss_record(&self, record: LossRecord) -> Result<Option<Listing>, Flaw> {
-        let value = self.0.open_table(META)?.get(key_of(record))?;
+        let value = self.0.open_table(META)?.get_owned(key_of(record))?;
         Ok(value.map(|value| decode_listing(value.value())))
     }
 
@@ -372,7 +372,7 @@ fn next_key<V: Value + 'static>(
         Some(after) => Bound::Excluded(&after.0),
         None => Bound::Unbounded,
     };
-    let mut entries = table.range::<&Hash>((start, Bound::Unbounded))?;
+    let mut entries = table.range((start, Bound::Unbounded))?;
     let next = entries.next().transpose()?;
     Ok(next.map(|(key, _)| Address(*key.value())))
 }

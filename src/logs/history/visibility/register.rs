@@ -9,7 +9,7 @@ use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashSet};
 use hashbrown::HashTable;
 use serde_json::Value;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::Level;
 use super::anomaly::{Anomaly, Pattern};
@@ -54,7 +54,7 @@ impl Texts {
 #[derive(Default)]
 struct Updates {
     /// The lists of updates with equal texts, in the order of invocation.
-    by_text: HashTable<SmallVec<[Id; 4]>>,
+    by_text: HashTable<SmallVec<Id, 4>>,
     hasher: RandomState,
     lengths: BTreeSet<usize>,
 }
@@ -70,8 +70,9 @@ impl Updates {
         {
             Some(ids) => ids.push(id),
             None => {
-                let rehash = |ids: &SmallVec<_>| self.hasher.hash_one(texts.written(ids[0]));
-                self.by_text.insert_unique(hash, smallvec![id], rehash);
+                let rehash = |ids: &SmallVec<Id, 4>| self.hasher.hash_one(texts.written(ids[0]));
+                self.by_text
+                    .insert_unique(hash, SmallVec::from([id]), rehash);
             }
         }
     }

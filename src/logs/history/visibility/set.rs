@@ -31,9 +31,9 @@ type ElementId = usize;
 #[derive(Default)]
 struct Updates {
     /// In the order of invocation.
-    ids: SmallVec<[Id; 4]>,
+    ids: SmallVec<Id, 4>,
     /// Sorted.
-    stamps: SmallVec<[Stamp; 2]>,
+    stamps: SmallVec<Stamp, 2>,
 }
 
 #[derive(Default)]
@@ -90,7 +90,7 @@ pub(super) struct Sets<'a> {
     /// The initial elements of each key, sorted.
     initial: Table<Vec<ElementId>>,
     /// The reads that extend each session, by session, key and the element of a membership test.
-    reads: HashMap<(u32, u32, Option<ElementId>), SmallVec<[Id; 4]>>,
+    reads: HashMap<(u32, u32, Option<ElementId>), SmallVec<Id, 4>>,
     /// The membership tests among `reads`, by session and key.
     tests: HashMap<(u32, u32), Vec<(Id, ElementId)>>,
 }

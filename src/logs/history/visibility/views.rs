@@ -37,7 +37,7 @@ pub(super) struct View {
     /// Under causal consistency, the visible updates. A resolved update includes itself.
     pub(super) clock: Clock,
     /// The updates that were chosen to explain the result of a read.
-    pub(super) sources: SmallVec<[Id; 4]>,
+    pub(super) sources: SmallVec<Id, 4>,
     /// The operation that needed this one before it completed, if any.
     pub(super) needed_by: Option<Id>,
 }

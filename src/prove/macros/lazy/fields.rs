@@ -324,7 +324,7 @@ impl VisitMut for Fields {
 }
 
 fn use_of_self(signature: &syn::Signature) -> Use {
-    match signature.receiver().map(|receiver| &*receiver.ty) {
+    match signature.receiver().map(crate::type_of) {
         Some(Type::Reference(reference)) if reference.mutability.is_some() => Use::Write,
         Some(Type::Reference(_)) => Use::Read,
         _ => Use::Value,
@@ -340,7 +340,7 @@ fn extends_import(items: &[Item]) -> bool {
     });
     let own: BTreeSet<_> = own.collect();
     blocks(items).any(|block| {
-        let implemented = block.trait_.as_ref().map(|(_, path, _)| path);
+        let implemented = block.trait_.as_ref().map(|(path, _)| path);
         let header = [words(&block.self_ty), words(&implemented)].concat();
         !header.iter().any(|word| own.contains(word))
     })

@@ -313,8 +313,12 @@ impl VisitMut for Converter {
     }
 
     fn visit_receiver_mut(&mut self, receiver: &mut syn::Receiver) {
-        let mutability = receiver.mutability;
-        self.bind(&mut parse_quote!(#mutability self), &receiver.ty);
+        let mutability = match receiver.kind {
+            syn::ReceiverKind::Reference(_, _, mutability) => mutability,
+            _ => receiver.mutability,
+        };
+        let kind = crate::type_of(receiver);
+        self.bind(&mut parse_quote!(#mutability self), &kind);
     }
 
     fn visit_pat_type_mut(&mut self, typed: &mut syn::PatType) {

@@ -110,7 +110,7 @@ impl Format {
         let sealed = (0..journal.len()).find_map(|offset| {
             // Zeroed ranges are long, and no id is 0.
             let id = u64::from_be_bytes(field(journal, offset + 8)?);
-            let format = Some(Self::Sealed(id)).filter(|_| id != 0)?;
+            let format = (id != 0).then_some(Self::Sealed(id))?;
             format.header(journal, offset).map(|_| format)
         });
         sealed.unwrap_or(Self::Plain)

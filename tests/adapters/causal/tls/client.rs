@@ -1,5 +1,7 @@
 //! The two ends of a TLS connection that a test speaks frame by frame.
 
+#![expect(deprecated, reason = "the nodes use the provider of `ring` too")]
+
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;

@@ -20,8 +20,8 @@ fn by_the_rules(text: &str) -> Option<Vec<u8>> {
         let value = symbols.iter().position(|symbol| symbol == byte)?;
         bits.extend((0..6).rev().map(|bit| value >> bit & 1 == 1));
     }
-    let byte = |bits: &[bool]| bits.iter().fold(0, |byte, bit| byte << 1 | u8::from(*bit));
-    Some(bits.chunks_exact(8).map(byte).collect())
+    let byte = |bits: &[bool; 8]| bits.iter().fold(0, |byte, bit| byte << 1 | u8::from(*bit));
+    Some(bits.as_chunks().0.iter().map(byte).collect())
 }
 
 #[test]
