@@ -50,7 +50,7 @@ class Directory {
   #privatePaths = [];
   /** The path that the program has used last. */
   #lastUsed = "";
-  /** @type {Journal | undefined} */
+  /** @type {InstanceType<typeof Journal> | undefined} */
   #journal;
   /** @type {import("./inodes.js").Inode | undefined} The files at a crash point, if the program has changed them since. */
   #atCrash;
@@ -225,7 +225,7 @@ class Directory {
    * Changes the real files, and then the journal.
    * @template T
    * @param {() => T} action
-   * @param {(journal: Journal) => void} record
+   * @param {(journal: InstanceType<typeof Journal>) => void} record
    */
   change(action, record) {
     this.#saveIfCrashed();

@@ -33,7 +33,7 @@ const locate = (file) => path.join(fs.realpathSync.native(path.dirname(file)), p
  * @template T
  * @param {string} phrase
  * @param {() => T} action
- * @param {(journal: import("./journal.js").Journal) => void} record
+ * @param {(journal: InstanceType<typeof import("./journal.js").Journal>) => void} record
  */
 function change(phrase, action, record) {
   return effect(phrase, () => current().directory.change(action, record));

@@ -12,7 +12,7 @@ const { wrap } = require("./patch.js");
 
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, ownKeys } = Reflect;
 
-/** @typedef {import("./incarnation.js").Incarnation} Incarnation */
+/** @typedef {InstanceType<typeof import("./incarnation.js").Incarnation>} Incarnation */
 /** @typedef {Map<string | symbol, PropertyDescriptor | undefined>} Properties A deleted property has no descriptor. */
 
 /** @type {Map<object, Properties>} The original properties of the tracked objects. */

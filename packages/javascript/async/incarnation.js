@@ -45,9 +45,9 @@ class Incarnation {
   /**
    * @param {number} node
    * @param {number} nodes
-   * @param {import("./directory.js").Directory} directory
+   * @param {InstanceType<typeof import("./directory.js").Directory>} directory
    * @param {number} number The number of earlier incarnations with this directory.
-   * @param {import("./time.js").Clock} clock
+   * @param {InstanceType<typeof import("./time.js").Clock>} clock
    */
   constructor(node, nodes, directory, number, clock) {
     this.node = node;

@@ -15,7 +15,7 @@ const EMPTY_JSON = Buffer.from("{ \t }");
 const MISSING_FILE = /(?:ENOENT: no such file or directory, \w+|Cannot find module(?= '\/node-)) '(.*?)'/;
 const SKIPPED_FOLDERS = new Set([".git", "node_modules"]);
 
-/** @typedef {import("./incarnation.js").Incarnation} Incarnation */
+/** @typedef {InstanceType<typeof import("./incarnation.js").Incarnation>} Incarnation */
 /** @typedef {{ incarnation: Incarnation, options?: import("../concord_async.js").RunOptions }} Trial */
 /** @typedef {Map<string, Buffer>} InitialFiles The contents by relative name. The name of a folder ends with a slash. */
 

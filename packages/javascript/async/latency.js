@@ -12,7 +12,7 @@ const SLOW_ODDS = 8;
 /** One in this many operations that change no file ends in its own step, which keeps walks short. */
 const INSTANT_ODDS = 2;
 
-/** @type {() => Set<Timeout>} */
+/** @type {() => Set<InstanceType<typeof Timeout>>} */
 const createPending = () => new Set();
 
 /**

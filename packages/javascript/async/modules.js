@@ -191,7 +191,7 @@ function requireFile(file, parent) {
   compareAll();
   try {
     if (wrapper) wrapper.call(module.exports, module.exports, module.require, module, file, folder);
-    else module.exports = JSON.parse(text);
+    else Object.assign(module, { exports: JSON.parse(text) });
   } catch (error) {
     delete required[file];
     throw error;

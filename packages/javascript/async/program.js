@@ -18,7 +18,7 @@ const UNKNOWN_OUTCOME = 13;
 const MAX_WRITES_BEFORE_RUN = 1000;
 const PURPOSES = { start: "which starts a node", call: "which handles the calls of clients", receive: "which gets messages of host.send" };
 
-/** @typedef {import("./incarnation.js").Incarnation} Incarnation */
+/** @typedef {InstanceType<typeof import("./incarnation.js").Incarnation>} Incarnation */
 /**
  * @template [T=void]
  * @typedef {import("./coroutine.js").Coroutine<T>} Coroutine

@@ -29,9 +29,9 @@ const RESTRICTIONS = [
   "accepted sockets see an invented remote port, and a node's address without ::ffff:",
 ];
 
-/** @type {Map<number, Incarnation>} */
+/** @type {Map<number, InstanceType<typeof Incarnation>>} */
 const instances = new Map();
-/** @type {Incarnation | undefined} A copy of the program that is loaded but not started, for its invariants and `describe`. */
+/** @type {InstanceType<typeof Incarnation> | undefined} A copy of the program that is loaded but not started, for its invariants and `describe`. */
 let observer;
 /** @type {{ files?: import("./initial_files.js").InitialFiles, unsupported?: string } | undefined} */
 let setup;
@@ -51,7 +51,7 @@ function* answer(line) {
   return yield* typeof request.invariant === "string" ? check(request) : withTimes(request, step);
 }
 
-/** @param {Incarnation | undefined} incarnation */
+/** @param {InstanceType<typeof Incarnation> | undefined} incarnation */
 function discard(incarnation) {
   incarnation?.crash();
   incarnation?.directory.remove();

@@ -23,7 +23,7 @@ const { streamBaseState, kReadBytesOrError, kArrayBufferOffset, kBytesWritten, k
 /** @typedef {import("./addresses.js").Route & { port: number }} Target */
 
 const createTables = () => ({
-  /** @type {Ports<TCP>} */
+  /** @type {InstanceType<typeof Ports<TCP>>} */
   listeners: new Ports(),
   /** @type {Map<number, TCP>} The ends that are not released. */
   ends: new Map(),
@@ -69,7 +69,7 @@ class TCP extends Handle {
   #hasReadError = false;
   /** The result of a write once the end is released. */
   #writeError = uv.UV_EPIPE;
-  /** @type {{ bytes: string, timeout: Timeout } | undefined} The second part of a split segment. */
+  /** @type {{ bytes: string, timeout: InstanceType<typeof Timeout> } | undefined} The second part of a split segment. */
   #tail;
 
   /**

@@ -20,7 +20,7 @@ const MAX_DATAGRAM_BYTES = 65507;
  * @property {true} [unreachable] This is the ICMP error for a datagram to the port `source`.
  */
 
-/** @type {() => Ports<UDP>} */
+/** @type {() => InstanceType<typeof Ports<UDP>>} */
 const createPorts = () => new Ports();
 const ports = () => current().local(createPorts);
 

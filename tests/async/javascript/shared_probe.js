@@ -23,7 +23,7 @@ async function ask(requests) {
   output.ref();
   for (const request of requests) child.stdin.write(`${JSON.stringify({ protocol: 1, ...request })}\n`);
   const answers = [];
-  while (answers.length < requests.length) answers.push(JSON.parse((await lines.next()).value));
+  while (answers.length < requests.length) answers.push(JSON.parse(String((await lines.next()).value)));
   output.unref();
   return answers;
 }
