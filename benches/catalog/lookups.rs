@@ -28,7 +28,7 @@ type Criterion = super::Criterion;
 const SHARED: &str = "concord, without a reader";
 const LOCKED: &str = "RwLock<Vec>, binary search";
 const BTREE: &str = "RwLock<BTreeMap>";
-const RANGEMAP: &str = "rangemap 1.8.0";
+const RANGEMAP: &str = "rangemap 1.10.1";
 const BLART: &str = "blart 0.6.0";
 const NUMBERS: &str = "limit: Eytzinger over u64";
 

@@ -23,7 +23,7 @@ type Range = RangeInclusive<u64>;
 type RangeMap = rangemap::RangeInclusiveSet<u64>;
 type Blaze = RangeSetBlaze<u64>;
 
-const RANGEMAP: &str = "rangemap 1.8.0";
+const RANGEMAP: &str = "rangemap 1.10.1";
 const BLAZE: &str = "range-set-blaze 0.8.0";
 const ROARING: &str = "roaring 0.12.0";
 

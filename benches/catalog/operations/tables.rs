@@ -275,7 +275,7 @@ fn range_of(route: &Route) -> Range<Bytes> {
 }
 
 impl Table for RangeMap<Bytes, Route> {
-    const NAME: &'static str = "rangemap 1.8.0";
+    const NAME: &'static str = "rangemap 1.10.1";
 
     fn of(routes: &[Route]) -> Self {
         routes
