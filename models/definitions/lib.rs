@@ -52,6 +52,7 @@ mod rounds;
 mod shared;
 #[cfg(feature = "all")]
 pub mod stats;
+mod story;
 pub mod view;
 mod violation;
 pub mod world;

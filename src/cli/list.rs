@@ -15,21 +15,25 @@ use crate::{Console, exit};
 
 const EXAMPLES: &str = "\
 Examples:
-  concord list                       the names of all models
+  concord list                       a line for each model
+  concord list counter               a line for each model of one system
   concord prove --list               the proofs, which this subcommand does not list
   concord list counter/relay         its bounds, properties and variants
-  concord list 'catalog/*'           several models";
+  concord list 'catalog/*' -v        several models in detail";
 
-/// List all models, or describe the properties and variants of the named ones.
+/// List the models, or describe the properties and variants of one.
 ///
-/// The description of a model has its core, bounds, properties and variants. That of a system adds the known defects
-/// that no model can express.
+/// Each of several models gets one line. A single model is described with its bounds, properties and variants.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct List {
     /// Systems, models or variants to describe, or patterns such as `counter/*`.
     #[arg(value_name = "NAME")]
     names: Vec<String>,
+
+    /// Describe every model in detail. For a system, also list the known defects that no model can express.
+    #[arg(short, long, help_heading = "Output")]
+    verbose: bool,
 
     /// Output format. `json` prints one `concord.list/1` document, which describes all models unless names are given.
     #[arg(long, value_enum, default_value_t, help_heading = "Output")]
@@ -39,10 +43,8 @@ pub(crate) struct List {
 impl List {
     /// Runs the subcommand.
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        if self.names.is_empty() && self.format == Format::Human {
-            for subject in registry.subjects() {
-                console.print(format_args!("{}\n", subject.name()))?;
-            }
+        if self.format == Format::Human && !self.verbose && !self.names_one_model(registry)? {
+            console.print(self.lines(registry, console.width)?)?;
             return Ok(exit::HOLDS);
         }
         let mut listing = registry.listing();
@@ -57,6 +59,26 @@ impl List {
             }
         }
         Ok(exit::HOLDS)
+    }
+
+    fn names_one_model(&self, registry: &Registry) -> Result<bool> {
+        Ok(!self.names.is_empty() && registry.select(&self.names, Which::All)?.len() == 1)
+    }
+
+    /// Returns the name and the summary of each model.
+    fn lines(&self, registry: &Registry, terminal: Option<usize>) -> Result<String> {
+        let mut subjects = Vec::from_iter(registry.subjects());
+        if !self.names.is_empty() {
+            let selected = registry.select(&self.names, Which::All)?;
+            subjects = selected.into_iter().map(|it| it.subject).collect();
+        }
+        let widths = subjects.iter().map(|it| it.name().chars().count());
+        let width = widths.max().unwrap_or(0);
+        let lines = subjects.iter().map(|subject| {
+            let line = format!("{:width$}  {}", subject.name(), subject.summary());
+            text::wrap(line.trim_end(), width + 2, terminal) + "\n"
+        });
+        Ok(lines.collect())
     }
 
     /// Keeps only the named entries. For a variant, also keeps the properties that it violates.

@@ -6,6 +6,7 @@
 mod broadcast_cases;
 mod causal_bounds;
 mod changed_bounds;
+mod drawings;
 mod each_system;
 mod invariants;
 mod listing;

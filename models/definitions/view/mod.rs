@@ -10,7 +10,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use concord_checker::cluster::letter;
-use concord_search::model::Checkable;
+use concord_search::model::{Checkable, Lane};
 use concord_search::readable::counted;
 use event::{Counts, EventSet};
 
@@ -345,6 +345,15 @@ impl<R: Reading> View<R> {
         if let Some(node) = node {
             self.nodes[node].counts.add(event);
         }
+    }
+
+    /// Returns a lane of a sequence diagram for each node.
+    pub(crate) fn lanes(&self) -> Vec<Lane> {
+        let lanes = (0..).zip(&self.nodes).map(|(index, node)| Lane {
+            name: letter(index).to_string(),
+            runs: node.is_running(),
+        });
+        lanes.collect()
     }
 
     /// Returns the name of each running node with its reading as text.

@@ -335,13 +335,9 @@ impl<M: Observable> Checkable for Observed<M> {
 
     fn describe_step(&self, state: &Self::State, action: &M::Action) -> Option<String> {
         let text = self.inner.describe_step(&state.inner, action);
-        let refused = |state: &Self::State| {
-            let nodes = state.view.nodes.iter();
-            nodes.map(|node| node.tally.refused).sum::<u32>()
-        };
-        if refused(&self.next_state(state, action.clone())?) == refused(state) {
+        let Some((_, false)) = self.inner.answer(&state.inner, action) else {
             return text;
-        }
+        };
         let text = text.unwrap_or_else(|| self.describe(action));
         Some(format!("{text}, but the call is refused"))
     }

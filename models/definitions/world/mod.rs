@@ -43,19 +43,22 @@ pub(crate) trait World: Clone + Eq + Hash + Send + Sync + 'static {
     /// Returns the weakly fair group of an action within its kind, such as its link. Calls and faults have none.
     fn fair_group(action: &Self::Action) -> Option<u32>;
 
-    /// Takes an enabled action, and checks the invariants that it can affect.
+    /// Takes an enabled action, checks the invariants that it can affect, and reports its events to the
+    /// [`story`](crate::story).
     fn step(&mut self, action: Self::Action, witnessed: &mut Witnessed) -> Result<(), Violation>;
 
     /// Returns the object that counterexamples display. It must tell the initial states apart.
     fn displayed(&self) -> Value;
 
-    /// Describes an action with the arguments that this state gives it, in a user's model.
+    /// Describes an action with the arguments that this state gives it. The step adds its [outcomes](crate::story::outcome).
     fn describe(&self, _action: &Self::Action) -> Option<String> {
         None
     }
 
-    /// Returns an action's event in a sequence diagram.
-    fn mark(action: &Self::Action) -> Option<Mark>;
+    /// TEMPORARY
+    fn mark(_: &Self::Action) -> Option<Mark> {
+        None
+    }
 
     /// Implements [`Observable::read`](crate::view::Observable::read).
     fn read(&self, nodes: &mut Reader<'_, Self::Reading>);

@@ -4,7 +4,7 @@ use std::fmt::{self, Debug};
 
 use concord_checker::Check;
 use concord_checker::extension::CheckExtension as _;
-use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Mark};
+use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Lane, Mark};
 use concord_search::restriction::Restriction;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
@@ -13,6 +13,7 @@ use stateright::Model;
 use super::preset::Progress;
 use super::{Requirement, Setup, Violation, Witnessed, World};
 use crate::comparisons::Agreement;
+use crate::story;
 use crate::view::{Events, Observable, Reader, View};
 
 /// Decides where a world starts, and which of its actions can follow.
@@ -227,17 +228,21 @@ impl<W: World> Checkable for Explored<W> {
     }
 
     fn describe_step(&self, state: &State<W>, action: &W::Action) -> Option<String> {
-        self.setup
-            .is_observed
-            .then(|| state.world.describe(action))?
+        let text = state.world.describe(action);
+        let text = text.unwrap_or_else(|| action.to_string());
+        Some(story::step_text(self, state, action.clone(), text))
     }
 
     fn readable(&self, state: &State<W>) -> Value {
         state.displayed()
     }
 
-    fn mark(&self, action: &W::Action) -> Option<Mark> {
-        W::mark(action)
+    fn lanes(&self, initial: &State<W>) -> Vec<Lane> {
+        View::of(self, initial).lanes()
+    }
+
+    fn marks(&self, states: &[State<W>], actions: &[W::Action]) -> Vec<Vec<Mark>> {
+        story::marks(self, states, actions)
     }
 
     fn views(&self, state: &State<W>) -> Vec<(String, String)> {

@@ -1,10 +1,11 @@
 //! The scope of a pass: the bounds, the method and the restrictions of each model.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use concord_checker::engine::{Judgement, Run, Strategy};
+use concord_checker::engine::{Judgement, PropertyVerdict, Run, Strategy};
 use concord_search::assurance::{Assurance, Comparison};
-use concord_search::model::Verdict;
+use concord_search::model::{Kind, Verdict};
 use concord_search::readable::{MAX_COLUMNS, wrap_list};
 use concord_search::restriction::{self, Restriction};
 
@@ -13,6 +14,8 @@ use crate::text::{self, DIM, MAX_NAMES, counted};
 
 /// The maximum number of runs of built-in models whose claims are printed without `--verbose`.
 const MAX_CLAIMS: usize = 3;
+/// The number of properties that a pass names.
+const MAIN_PROPERTIES: usize = 3;
 /// The bounds on nodes, calls and faults that many built-in models share.
 const COMMON_BOUNDS: [&str; 7] = [
     "replicas",
@@ -85,6 +88,7 @@ impl<'a> Claim<'a> {
                 _ => format!("  searched within these bounds: {states}"),
             });
         }
+        lines.extend(main_properties([self.run]).map(|names| format!("  properties: {names}")));
         for line in self.method.iter().flat_map(|it| it.lines()) {
             let indent = if line.starts_with(' ') { "" } else { "  " };
             lines.push(format!("{indent}{line}"));
@@ -184,9 +188,42 @@ fn abridged(check: &Check, claims: &[Claim<'_>]) -> Vec<String> {
         })
     });
     let ranges = Vec::from_iter(ranges).join(" ");
-    let mut lines = Vec::from_iter((!ranges.is_empty()).then(|| format!("searched: {ranges}")));
+    let mut lines = Vec::new();
+    for claims in searched.chunk_by(|one, other| one.run.system == other.run.system) {
+        let names = main_properties(claims.iter().map(|it| it.run));
+        lines.extend(names.map(|names| format!("properties of {}: {names}", claims[0].run.system)));
+    }
+    lines.extend((!ranges.is_empty()).then(|| format!("searched: {ranges}")));
     lines.push("each model has its own bounds and restrictions, which -v lists".to_owned());
     lines
+}
+
+/// Names the first invariants and the first liveness property of the correct models that pass, and counts the others.
+/// Among several models, the properties that most of them check come first.
+fn main_properties<'a>(runs: impl IntoIterator<Item = &'a Run>) -> Option<String> {
+    let mut properties: Vec<(&PropertyVerdict, usize)> = Vec::new();
+    for run in runs {
+        if !run.is_correct() || run.judgement() != Judgement::Pass {
+            continue;
+        }
+        let is_sampled = run.strategy == Strategy::Simulation;
+        let held = run.properties.iter();
+        let held = held.filter(|it| it.verdict == Verdict::Holds || is_sampled);
+        for property in held.filter(|it| it.kind != Kind::Sometimes) {
+            match properties.iter_mut().find(|it| it.0.name == property.name) {
+                Some((_, models)) => *models += 1,
+                None => properties.push((property, 1)),
+            }
+        }
+    }
+    properties.sort_by_key(|(_, models)| Reverse(*models));
+    if let Some(first) = properties.iter().position(|it| it.0.kind.is_liveness())
+        && first >= MAIN_PROPERTIES
+    {
+        properties[MAIN_PROPERTIES - 1..=first].rotate_right(1);
+    }
+    let names = properties.iter().map(|(property, _)| &*property.name);
+    (!properties.is_empty()).then(|| text::some(names, MAIN_PROPERTIES))
 }
 
 /// Names the properties that remain if the command line has left some out.

@@ -20,6 +20,7 @@ pub(crate) mod summary;
 mod table;
 mod waiver;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -28,6 +29,7 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::{Args, ValueEnum};
 use concord_checker::engine::{Judgement, OpenCheck, Report, Run};
 use concord_checker::registry::{Budget, CheckOptions, Named, Reduction};
+use concord_search::counterexample::format::run_name;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Stop};
@@ -276,7 +278,8 @@ pub struct Check {
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     junit: Option<PathBuf>,
 
-    /// Also save every counterexample in this directory, for `concord rerun`. An earlier file of the same name with
+    /// Also save the counterexamples of failures in this directory, for `concord rerun`. Those of a caught variant are
+    /// saved only if you select it with `--faults`, or by a name or a pattern with `@`. An earlier file of the same name with
     /// other steps is moved to `DIR/.replaced`, which `rerun DIR` skips. A symbolic link inside the directory is
     /// replaced or refused, so its target stays unchanged.
     #[arg(long, value_name = "DIR", help_heading = "Output")]
@@ -526,6 +529,7 @@ impl Check {
             selected,
         );
         runner.out = saved::Out::of(self.out.as_deref(), registry);
+        runner.saved_variants = self.saved_variants(registry)?;
         let verbosity = match self.format {
             Format::Human => self.verbosity(console),
             Format::Json => Verbosity::Verdict,
@@ -563,10 +567,13 @@ impl Check {
                     run.hint = diagnosis.growth();
                 }
             }
-            if has_failed || is_alone || self.out.is_some() {
+            let is_saved =
+                run.judgement() != Judgement::Pass || runner.saves(&run.model, &run.variant);
+            let out = runner.out.filter(|_| is_saved);
+            if has_failed || is_alone || out.is_some() {
                 saved::explain(&*selected.subject, &mut run);
             }
-            if let Some(out) = runner.out {
+            if let Some(out) = out {
                 let all = saved::of(&run);
                 saved::save_all(out, &mut run, &all)?;
             }
@@ -586,6 +593,21 @@ impl Check {
             console.print(lines.end())?;
         }
         Ok(())
+    }
+
+    /// Returns the names of the variants whose expected counterexamples the user has asked for.
+    fn saved_variants(&self, registry: &Registry) -> Result<BTreeSet<String>> {
+        let mut names = self.names.clone();
+        names.retain(|name| self.faults || name.contains('@'));
+        if self.out.is_none() || names.is_empty() && !self.faults {
+            return Ok(BTreeSet::new());
+        }
+        let mut saved = BTreeSet::new();
+        for Selected { subject, variants } in registry.select(&names, Which::All)? {
+            let variants = variants.into_iter().flatten();
+            saved.extend(variants.map(|variant| run_name(subject.name(), variant)));
+        }
+        Ok(saved)
     }
 
     /// Stops requiring what a lowered bound rules out, and reports that in a note and among the restrictions.

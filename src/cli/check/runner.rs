@@ -47,6 +47,8 @@ pub(crate) struct Runner<'a> {
     waiting: Mutex<BTreeMap<(usize, usize), Option<Run>>>,
     /// The directory in which counterexamples are saved while they are being shrunk.
     pub(super) out: Option<Out<'a>>,
+    /// The names of the variants whose counterexamples are saved although they are expected.
+    pub(super) saved_variants: BTreeSet<String>,
 }
 
 /// Whether to continue with the remaining runs.
@@ -105,7 +107,13 @@ impl<'a> Runner<'a> {
             waiting: Mutex::new((0..runs.len()).map(|at| ((first, at), None)).collect()),
             runs,
             out: None,
+            saved_variants: BTreeSet::new(),
         }
+    }
+
+    /// Returns whether the counterexamples of a run are saved whatever its verdict.
+    pub(super) fn saves(&self, model: &str, variant: &str) -> bool {
+        variant == CORRECT || self.saved_variants.contains(&run_name(model, variant))
     }
 
     /// Returns whether the check consists of exactly one run.
@@ -238,7 +246,7 @@ impl<'a> Runner<'a> {
             label,
             bar,
             events,
-            out: self.out,
+            out: (self.out).filter(|_| self.saves(subject.name(), variant.unwrap_or(CORRECT))),
             paths: RefCell::default(),
         };
         let result = self

@@ -119,6 +119,8 @@ struct WalkRequest {
     init: Option<String>,
     #[serde(default)]
     actions: Vec<Value>,
+    /// The number of the selected step, after which the walk continues. By default, it is the last.
+    step: Option<usize>,
 }
 
 impl Explore {
@@ -284,8 +286,8 @@ impl Explorer<'_> {
     }
 
     fn take(&self, body: &[u8]) -> Result<maud::Html, String> {
-        let taken: WalkRequest = serde_json::from_slice(body).map_err(|error| error.to_string())?;
-        self.walk(&taken)
+        let taken = serde_json::from_slice(body);
+        self.walk(&taken.map_err(|_| "its address is incomplete or was changed")?)
     }
 
     /// Executes the requested actions and renders the walk.
@@ -311,7 +313,11 @@ impl Explorer<'_> {
             }
             let walk = walk_from(beginning, &taken.actions)?;
             let saved = saved::of_walk(subject, *variant, budget, beginning, &walk);
-            Ok(page::walk(&names, beginning, &walk, &saved))
+            let earlier = taken.step.filter(|step| *step < taken.actions.len());
+            let earlier = earlier.map(|step| walk_from(beginning, &taken.actions[..step]));
+            let earlier = earlier.transpose()?;
+            let selected = earlier.as_ref().unwrap_or(&walk);
+            Ok(page::walk(&names, beginning, &walk, selected, &saved))
         };
         let panicked = |_| Err("the model panicked; see the terminal".to_owned());
         catch_unwind(AssertUnwindSafe(render)).unwrap_or_else(panicked)
@@ -353,6 +359,7 @@ impl WalkRequest {
             beginning: 0,
             init: None,
             actions: Vec::new(),
+            step: None,
         }
     }
 }

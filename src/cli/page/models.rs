@@ -1,6 +1,6 @@
 //! Renders the HTML page's navigation, and its sections for each model and counterexample.
 
-use concord_checker::engine::{PropertyVerdict, Run, Strategy};
+use concord_checker::engine::{Judgement, PropertyVerdict, Run, Strategy};
 use concord_checker::registry::{Origin, Property, Status, Variant};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Verdict;
@@ -131,10 +131,11 @@ pub(super) fn summary(model: &ModelView<'_>) -> Html {
 
 /// Renders the verdict of a run with a symbol, so that it does not rely on colour.
 pub(super) fn mark(run: &Run) -> Html {
-    match verdict(run).0 {
-        word @ ("holds" | "verified" | "proved" | "caught") => html! { span .good { "✓ " (word) } },
-        word @ "inconclusive" => html! { span .open { "? " (word) } },
-        word => html! { span .bad { "✗ " (word.to_lowercase()) } },
+    let word = verdict(run).0.to_lowercase();
+    match run.judgement() {
+        Judgement::Pass => html! { span .good { "✓ " (word) } },
+        Judgement::Inconclusive => html! { span .open { "? " (word) } },
+        Judgement::Fail => html! { span .bad { "✗ " (word) } },
     }
 }
 
@@ -177,7 +178,7 @@ pub(super) fn property_table(model: &ModelView<'_>) -> Html {
     html! {
         h3 { "Properties" }
         div .wide { table {
-            thead { tr { th { "name" } th { "statement" } th { "kind" } th { "verdict" } th { "catches" } } }
+            thead { tr { th { "name" } th { "verdict" } th { "statement" } th { "kind" } th { "catches" } } }
             tbody { @for property in model.selected.subject.properties() { (property_row(model, property)) } }
         } }
     }
@@ -203,14 +204,14 @@ fn property_row(model: &ModelView<'_>, property: &Property) -> Html {
                 (property.name)
                 @if let Some(id) = property.id.filter(|id| *id != property.name) { br; span .quiet { (id) } }
             }
-            td { (property.statement) }
-            td { @if let Some(found) = kind { (found.kind.name()) } }
             td {
                 @if let Some((run, found)) = correct.zip(found) {
                     (verdict_mark(run, found.verdict))
                     @if found.verdict == Verdict::Violated { (link(run, property.name, &run.variant)) }
                 } @else if correct.is_some() { span .quiet { "only in variants" } }
             }
+            td .statement { (property.statement) }
+            td { @if let Some(found) = kind { (found.kind.name()) } }
             td { @for run in catches { (link(run, property.name, &run.variant)) } }
         }
     }
@@ -224,6 +225,9 @@ pub(super) fn verdict_mark(run: &Run, verdict: Verdict) -> Html {
         Verdict::Reached => ("good", "✓ reached"),
         Verdict::Violated => ("bad", "✗ violated"),
         Verdict::Unreached => ("bad", "✗ never reached"),
+        Verdict::Unknown if run.strategy == Strategy::Simulation && has_passed(run) => {
+            ("good", "✓ sampled")
+        }
         Verdict::Unknown => ("open", "? inconclusive"),
     };
     html! { span class=(class) { (text) } }
@@ -272,7 +276,7 @@ fn variant_row(variant: &Variant, run: Option<&Run>) -> Html {
                 (variant.name)
                 @if !variant.ids.is_empty() { br; span .quiet { (variant.ids.join(", ")) } }
             }
-            td { (variant.statement) }
+            td .statement { (variant.statement) }
             @if let Some(run) = run {
                 td { (mark(run)) }
                 td { @for property in variant.violates { (link(run, property, property)) } }

@@ -1,6 +1,6 @@
 //! Renders the HTML page's overview: the verdicts on all models and the first counterexample.
 
-use concord_checker::engine::{Judgement, Run};
+use concord_checker::engine::{Judgement, Run, Strategy};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Verdict;
 use maud::{Html, html};
@@ -62,6 +62,9 @@ fn headline(models: &[ModelView<'_>], mode: Mode<'_>) -> Html {
             @if mode.is_running {
                 progress max=(total) value=(runs.len()) {}
                 " " (runs.len()) " of " (all) " finished " span #progress .quiet {}
+            } @else if let [model] = models && let Some(run) = model.correct() && passed == total {
+                (mark(run))
+                @if run.strategy == Strategy::Simulation { ": the random walks have found no violation, which proves nothing" }
             } @else if passed == total {
                 span .good { "✓ " (all) " passed" }
             } @else if passed + failed < total {

@@ -11,15 +11,6 @@ use maud::{Html, html};
 use super::views;
 use crate::text::counted;
 
-const LEGEND: [&str; 6] = [
-    "○ start",
-    "□ stop",
-    "● local step",
-    "■ disk write",
-    "✗ fault",
-    "┊ not running",
-];
-
 pub(super) fn title(found: &Counterexample) -> String {
     let name = run_name(&found.model, &found.variant);
     format!("{name} violates {}", found.property)
@@ -85,42 +76,37 @@ fn path(
                     }
                 }
             }
-            // The script replaces this table with that of the selected step.
+            // The script replaces this table with the effects of the selected step.
             div .selected { (views::table(&explanation.views, steps.len())) }
         }
-        div .path {
-            @if !explanation.lanes.is_empty() {
-                figure {
-                    // `to_svg` escapes the model's texts.
-                    (Html::from_already_escaped(sequence.embedded().to_svg()))
-                    figcaption { @for entry in LEGEND { span { (entry) } " " } }
-                }
+        // `to_svg` escapes the model's texts.
+        figure .drawing tabindex="0" aria-label="Sequence diagram" { (Html::from_already_escaped(sequence.embedded().to_svg())) }
+        details .steps {
+            summary { "Steps and states as text" }
+            div data-step="0" {
+                button type="button" { "Initial state" }
+                pre { (lines(&explanation.start).join("\n")) }
+                (views::table(&explanation.views, 0))
             }
-            div .steps {
-                details open[steps.is_empty()] {
-                    summary { "Initial state" }
-                    pre { (lines(&explanation.start).join("\n")) }
-                }
-                ol {
-                    @for (at, (step, changes)) in steps.iter().zip(&changes).enumerate() {
-                        @let starts_cycle = found.and_then(|found| found.cycle_start) == Some(at);
-                        li data-step=(at + 1) data-action=[action(step).as_deref().map(escape::json)] {
-                            @let text = abbreviations.apply(&step.text);
-                            button type="button" title=[(text != step.text).then_some(&step.text)] { (text) }
-                            @if let Some(explained) = explanation.steps.get(at) { (explained.time_suffix()) }
-                            @if starts_cycle { " " span .bad { "↻ the cycle starts here" } }
-                            @if let Some(end) = end(found, at, steps.len()) { " " span .bad { (end) } }
-                            ul {
-                                @for change in changes { li { (change) } }
-                                @if changes.is_empty() { li .quiet { "no visible change" } }
-                            }
-                            (views::table(&explanation.views, at + 1))
+            ol {
+                @for (at, (step, changes)) in steps.iter().zip(&changes).enumerate() {
+                    @let starts_cycle = found.and_then(|found| found.cycle_start) == Some(at);
+                    li data-step=(at + 1) data-action=[action(step).as_deref().map(escape::json)] {
+                        @let text = abbreviations.apply(&step.text);
+                        button type="button" title=[(text != step.text).then_some(&step.text)] { (text) }
+                        @if let Some(explained) = explanation.steps.get(at) { (explained.time_suffix()) }
+                        @if starts_cycle { " " span .bad { "↻ the cycle starts here" } }
+                        @if let Some(end) = end(found, at, steps.len()) { " " span .bad { (end) } }
+                        (views::table(&explanation.views, at + 1))
+                        ul .changes {
+                            @for change in changes { li { (change) } }
+                            @if changes.is_empty() { li .quiet { "no visible change" } }
                         }
                     }
                 }
-                @if let Some(last) = explanation.states().last().filter(|_| !steps.is_empty()) {
-                    details { summary { "Final state" } pre { (lines(last).join("\n")) } }
-                }
+            }
+            @if let Some(last) = explanation.states().last().filter(|_| !steps.is_empty()) {
+                details { summary { "Final state" } pre { (lines(last).join("\n")) } }
             }
         }
         @if has_cause { (conclusion) }
@@ -144,9 +130,16 @@ fn end(found: Option<&Counterexample>, at: usize, steps: usize) -> Option<String
     })
 }
 
-/// Renders a manual walk with its enabled actions. `saved` is the walk as a file, and `beginning` the index of its
-/// initial state.
-pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Saved) -> Html {
+/// Renders a manual walk, with the actions that are enabled after its `selected` steps. `saved` is the walk as a file,
+/// and `beginning` the index of its initial state.
+pub(crate) fn walk(
+    variants: &[&str],
+    beginning: usize,
+    walk: &Walk,
+    selected: &Walk,
+    saved: &Saved,
+) -> Html {
+    let step = selected.steps.len();
     let found = &saved.counterexample;
     let violation = saved
         .explanation
@@ -187,14 +180,19 @@ pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Sav
                     p { "The steps from " (start + 1) " on can repeat forever." }
                 }
             }
-            @if !walk.violated.is_empty() { p .bad { "✗ this state violates " (walk.violated.join(", ")) } }
-            h3 { (counted(walk.enabled.len(), "enabled action")) }
-            ul .enabled {
-                @for enabled in &walk.enabled {
-                    li { button type="button" data-take=(escape::json(&enabled.action.to_string())) { (enabled.text) } }
+            (path(&walk.steps, &walk.explanation, None, true))
+            div .choices data-after=(step) {
+                @if !selected.violated.is_empty() { p .bad { "✗ this state violates " (selected.violated.join(", ")) } }
+                h3 {
+                    (counted(selected.enabled.len(), "enabled action"))
+                    @if step < walk.steps.len() { span .quiet { " (one of them replaces the steps from " (step + 1) " on)" } }
+                }
+                ul .enabled {
+                    @for enabled in &selected.enabled {
+                        li { button type="button" data-take=(escape::json(&enabled.action.to_string())) { (enabled.text) } }
+                    }
                 }
             }
-            (path(&walk.steps, &walk.explanation, None, true))
         }
     }
 }

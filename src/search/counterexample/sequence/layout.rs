@@ -2,12 +2,15 @@
 //!
 //! Labels cannot overlap anything, by construction. A message runs down in the margin beside its sender's lane, then
 //! across on a horizontal track of its own. Its label is above that track, between the margins of two adjacent lanes.
-//! The values of a row are below its tracks, and the margins lie beyond them. Long texts are wrapped, never truncated.
+//! The events of a step follow each other downwards, and its values are below them. The margins lie beyond the values.
+//! Long texts are wrapped, never truncated.
 
 use std::collections::BTreeMap;
 
 use super::Sequence;
+use super::legend::{self, Entry};
 use crate::counterexample::abbreviations::Abbreviations;
+use crate::counterexample::explanation::Explained;
 use crate::counterexample::wrap::{columns, wrap};
 use crate::model::{Mark, MarkKind};
 use crate::readable::visible;
@@ -19,6 +22,10 @@ const LINE: usize = 15;
 const ABOVE: usize = 17;
 const BELOW: usize = 13;
 const TRACK: usize = 22;
+/// The distance of a symbol on a lane from the event before it.
+const SYMBOL: usize = 14;
+/// The width that the cross on a lost or damaged message takes.
+const CROSS: usize = 18;
 const TOP: usize = 30;
 /// The space between a value and its box.
 const PADDING: usize = 4;
@@ -33,8 +40,8 @@ const MIN_GAP: usize = 84;
 const MAX_LABEL: usize = 30;
 const MAX_VALUE: usize = 24;
 const MAX_CAPTION: usize = 60;
-/// The minimum width beside the lanes, which fits the number of a step.
-const MIN_CAPTION: usize = 52;
+/// The minimum width of a diagram, which fits each entry of the legend.
+const MIN_WIDTH: usize = 320;
 
 pub(super) type Point = (usize, usize);
 
@@ -71,8 +78,10 @@ pub(super) struct Read {
 
 /// The initial state, or a step.
 struct Row {
-    /// The y coordinate of its events.
+    /// The y coordinate of its first event and its text.
     y: usize,
+    /// The y coordinate of each event.
+    tracks: Vec<usize>,
     bottom: usize,
     /// The lines beside the lanes.
     captions: Vec<Label>,
@@ -91,6 +100,7 @@ pub(super) struct Layout<'a> {
     pub(super) reads: Vec<Read>,
     /// The lines below the diagram, which define the names of long messages.
     pub(super) definitions: Vec<Label>,
+    pub(super) legend: Vec<Entry>,
     /// The x coordinate of the step texts.
     pub(super) texts: usize,
 }
@@ -100,9 +110,8 @@ struct Message {
     kind: MarkKind,
     from: usize,
     to: usize,
-    /// The row in which the message is sent.
-    sent: usize,
-    received: usize,
+    /// The y coordinate at which an earlier step has sent the message.
+    sent: Option<usize>,
     /// The y coordinate of the horizontal part of the message's arrow.
     track: usize,
     label: Vec<String>,
@@ -116,6 +125,14 @@ impl Message {
 
     fn leaves_right(&self) -> bool {
         self.from <= self.to
+    }
+
+    /// Returns the width between the receiver's margin and the label.
+    fn cross(&self) -> usize {
+        match self.kind {
+            MarkKind::Lost | MarkKind::Damaged => CROSS,
+            _ => 0,
+        }
     }
 }
 
@@ -148,32 +165,36 @@ impl<'a> Layout<'a> {
             arrows: Vec::new(),
             reads: Vec::new(),
             definitions: Vec::new(),
+            legend: Vec::new(),
             texts: 0,
         };
         let mut messages = Vec::new();
         let mut values = Vec::new();
         for row in 0..=sequence.steps.len() {
             let mut y = layout.rows.last().map_or(TOP, |last| last.bottom + ABOVE);
-            let marks = row
-                .checked_sub(1)
-                .map_or(&[][..], |step| sequence.marks(step));
-            for (at, mark) in marks.iter().filter(|mark| mark.from.is_some()).enumerate() {
-                let label = wrap(&visible(&abbreviations.apply(&label(mark))), MAX_LABEL);
-                y += at.min(1) * TRACK + label.len().saturating_sub(1) * LINE;
-                messages.extend(layout.message(mark, row, y, label));
+            let mut tracks = Vec::new();
+            for mark in sequence.marks_of_row(row) {
+                if !tracks.is_empty() {
+                    y += if mark.from.is_some() { TRACK } else { SYMBOL };
+                }
+                if mark.from.is_some() {
+                    let label = wrap(&visible(&abbreviations.apply(&label(mark))), MAX_LABEL);
+                    y += label.len().saturating_sub(1) * LINE;
+                    messages.extend(layout.message(sequence, mark, row, y, label));
+                }
+                tracks.push(y);
             }
             let mut bottom = y + BELOW;
-            let mut captions = Vec::new();
-            if !sequence.is_embedded {
-                for value in layout.values(sequence, row, y + BELOW + 1) {
-                    bottom = bottom.max(value.top + value.size().1 + PADDING);
-                    values.push(value);
-                }
-                captions = layout.caption(sequence, &abbreviations, row, y);
-                bottom = bottom.max(y + BELOW + captions.len().saturating_sub(1) * LINE);
+            for value in layout.values(sequence, row, y + BELOW + 1) {
+                bottom = bottom.max(value.top + value.size().1 + PADDING);
+                values.push(value);
             }
+            let y = tracks.first().copied().unwrap_or(y);
+            let captions = layout.caption(sequence, &abbreviations, row, y);
+            bottom = bottom.max(y + BELOW + captions.len().saturating_sub(1) * LINE);
             layout.rows.push(Row {
                 y,
+                tracks,
                 bottom,
                 captions,
             });
@@ -182,6 +203,7 @@ impl<'a> Layout<'a> {
         layout.place_values(&values);
         layout.route(messages);
         layout.place_definitions(&definitions);
+        layout.legend = legend::place(sequence, layout.height() + TRACK, layout.right());
         layout
     }
 
@@ -194,6 +216,11 @@ impl<'a> Layout<'a> {
 
     pub(super) fn y(&self, row: usize) -> usize {
         self.rows[row].y
+    }
+
+    /// Returns the y coordinate of each event of a row.
+    pub(super) fn tracks(&self, row: usize) -> &[usize] {
+        &self.rows[row].tracks
     }
 
     pub(super) fn top(&self, row: usize) -> usize {
@@ -211,14 +238,14 @@ impl<'a> Layout<'a> {
         let ends = captions
             .chain(&self.definitions)
             .map(|line| line.start.0 + width(&line.text) + 2 * PADDING);
-        ends.fold(self.texts + MIN_CAPTION, usize::max)
+        ends.fold(self.texts.max(MIN_WIDTH), usize::max)
     }
 
     pub(super) fn height(&self) -> usize {
         let bottom = self.bottom(self.rows.len() - 1) + 2;
-        self.definitions
-            .last()
-            .map_or(bottom, |line| line.start.1 + 2 * PADDING)
+        let legend = self.legend.last().map(|entry| &entry.label);
+        let last = legend.or(self.definitions.last());
+        last.map_or(bottom, |line| line.start.1 + 2 * PADDING)
     }
 
     pub(super) fn captions(&self, row: usize) -> &[Label] {
@@ -227,20 +254,33 @@ impl<'a> Layout<'a> {
 
     fn message(
         &self,
+        sequence: &Sequence<'_>,
         mark: &Mark,
         row: usize,
         track: usize,
         label: Vec<String>,
     ) -> Option<Message> {
+        let sender = mark.from.as_deref()?;
+        let sent = mark.sent.filter(|sent| *sent < row);
         Some(Message {
             kind: mark.kind,
-            from: *self.indices.get(mark.from.as_deref()?)?,
+            from: *self.indices.get(sender)?,
             to: *self.indices.get(&*mark.lane)?,
-            sent: mark.sent.unwrap_or(row).min(row),
-            received: row,
+            sent: sent.map(|row| self.departure(sequence, row, sender)),
             track,
             label,
         })
+    }
+
+    /// Returns the y coordinate at which the messages that a participant sends in a row leave its lane: that of its
+    /// last event, because a node writes before it sends. A node can also stop after it has sent.
+    fn departure(&self, sequence: &Sequence<'_>, row: usize, sender: &str) -> usize {
+        let mut events = sequence.marks_of_row(row).iter().zip(self.tracks(row));
+        let last = events.rfind(|(mark, _)| {
+            let is_end = matches!(mark.kind, MarkKind::Stop | MarkKind::Crash | MarkKind::Lost);
+            mark.lane == sender && !is_end
+        });
+        last.map_or(self.y(row), |(_, y)| *y)
     }
 
     fn values(&self, sequence: &Sequence<'_>, row: usize, top: usize) -> Vec<Value> {
@@ -275,19 +315,9 @@ impl<'a> Layout<'a> {
         };
         let has_lane = |(name, _): &&(String, String)| self.indices.contains_key(name.as_str());
         if let Some(step) = row.checked_sub(1) {
-            add(
-                "step",
-                &format!("{row}. "),
-                &abbreviations.apply(&sequence.steps[step].text),
-            );
-        } else if sequence
-            .explanation
-            .views
-            .iter()
-            .flatten()
-            .any(|view| has_lane(&view))
-        {
-            add("legend", "", "A box shows what its node reads.");
+            let mut text = abbreviations.apply(&sequence.steps[step].text);
+            text.extend((sequence.explanation.steps.get(step)).map(Explained::time_suffix));
+            add("step", &format!("{row}. "), &text);
         }
         for (name, value) in sequence.reads(row).filter(|view| !has_lane(view)) {
             add("value", "", &format!("{name} reads {value}"));
@@ -320,7 +350,7 @@ impl<'a> Layout<'a> {
         }
         for message in messages
             .iter()
-            .filter(|it| it.sent < it.received || it.from == it.to)
+            .filter(|it| it.sent.is_some() || it.from == it.to)
         {
             self.has_channel[message.from][usize::from(message.leaves_right())] = true;
         }
@@ -345,7 +375,8 @@ impl<'a> Layout<'a> {
             } else {
                 MARGIN
             };
-            gaps[left] = gaps[left].max(self.margin(left, true) + widest(&message.label) + right);
+            let label = widest(&message.label) + message.cross();
+            gaps[left] = gaps[left].max(self.margin(left, true) + label + right);
         }
         let mut x = BORDER.max(extent(0, false));
         for (lane, gap) in self.lanes.iter_mut().zip(gaps) {
@@ -391,10 +422,10 @@ impl<'a> Layout<'a> {
             };
             let y = message.track;
             let leaves_right = message.leaves_right();
-            let start = match message.sent < message.received {
-                true => self.y(message.sent),
-                false if from == to => y - 14,
-                false => y,
+            let start = match message.sent {
+                Some(start) => start,
+                None if from == to => y - SYMBOL,
+                None => y,
             };
             let mut points = vec![(from, start)];
             if start < y {
@@ -409,19 +440,22 @@ impl<'a> Layout<'a> {
                 );
                 points.extend([(x, start + 8), (x, y)]);
             }
-            let before_end = (beside(to, 20, to <= from), y);
-            let is_lost = message.kind == MarkKind::Lost;
-            points.push(if is_lost { before_end } else { (to, y) });
+            // The cross lies beyond the margin, in which other messages run down.
+            let margin = self.margin(message.to, to <= from);
+            let has_cross = message.cross() > 0;
+            let cross = has_cross.then(|| (beside(to, margin + CROSS / 2, to <= from), y));
+            let end = cross.filter(|_| message.kind == MarkKind::Lost);
+            points.push(end.unwrap_or((to, y)));
             let label_x = if from < to {
-                to - self.margin(message.to, false) - widest(&message.label)
+                to - margin - message.cross() - widest(&message.label)
             } else {
-                to + self.margin(message.to, true)
+                to + margin + message.cross()
             };
             let label_y = y - 5 - message.label.len().saturating_sub(1) * LINE;
             self.arrows.push(Arrow {
                 kind: message.kind,
                 points,
-                cross: (is_lost || message.kind == MarkKind::Damaged).then_some(before_end),
+                cross,
                 label: block("sent", (label_x, label_y), &message.label),
             });
         }

@@ -1,12 +1,15 @@
 //! Sequence diagrams of paths, and their rendering as SVG.
 
 mod layout;
+mod legend;
 #[cfg(test)]
 mod tests;
 
 use std::fmt::{self, Write as _};
+use std::ops::Range;
 
 use self::layout::{Arrow, Label, Layout, Point, width};
+use self::legend::{Entry, SAMPLE, Sample};
 use super::abbreviations::Abbreviations;
 use super::explanation::Explanation;
 use super::format::{Counterexample, Step};
@@ -23,7 +26,7 @@ pub struct Sequence<'a> {
     pub(super) explanation: &'a Explanation,
     pub(super) cycle_start: Option<usize>,
     pub(super) violates: Option<&'a str>,
-    /// Whether the enclosing HTML page provides the style and the step texts.
+    /// Whether the enclosing HTML page provides the style.
     is_embedded: bool,
 }
 
@@ -32,7 +35,7 @@ pub struct Sequence<'a> {
 const STYLE: &str = "\
 .sequence{font:13px system-ui,sans-serif;background:#fff}\
 .sequence text{fill:#1b1b1f}\
-.sequence .number,.sequence .legend{fill:#5c5f66}\
+.sequence .legend{fill:#5c5f66}\
 .sequence .node,.sequence .sent,.sequence .value,.sequence .step,.sequence .cause,.sequence .definition,.sequence .legend{font:11.6px ui-monospace,monospace;white-space:pre}\
 .sequence .node{font-weight:700}\
 .sequence .lane{stroke:#6b7078;stroke-width:1.5}\
@@ -43,10 +46,10 @@ const STYLE: &str = "\
 .sequence .local{fill:#1a5fb4}\
 .sequence .write{fill:#613583}\
 .sequence .start{fill:#fff;stroke:#1c7c4a;stroke-width:2}\
-.sequence .fault{stroke:#a51d2d;stroke-width:2.5}\
+.sequence .fault{fill:none;stroke:#a51d2d;stroke-width:2.5}\
 .sequence .row rect{fill:transparent}\
 .sequence .violation rect{fill:#fbe9e9;stroke:#a51d2d}\
-.sequence .violation .number,.sequence .violation .step{font-weight:600}\
+.sequence .violation .step{font-weight:600}\
 .sequence .read{fill:#fff;stroke:#1b1b1f}\
 .sequence .cycle{fill:none;stroke:#a51d2d;stroke-width:1.5}";
 
@@ -75,7 +78,7 @@ impl<'a> Sequence<'a> {
         }
     }
 
-    /// Omits the style, the step texts and the values, for an HTML page that includes [`Sequence::page_style`] and lists them.
+    /// Omits the style and makes each row selectable, for an HTML page that includes [`Sequence::page_style`].
     #[must_use]
     pub fn embedded(mut self) -> Self {
         self.is_embedded = true;
@@ -102,14 +105,18 @@ impl<'a> Sequence<'a> {
         step.map_or(&[], |step| &step.marks)
     }
 
+    /// Returns the events of a row. Row 0 is the initial state.
+    fn marks_of_row(&self, row: usize) -> &[Mark] {
+        row.checked_sub(1).map_or(&[], |step| self.marks(step))
+    }
+
     /// Returns the short forms of the messages, with the definitions of the names that these steps use.
     pub(super) fn abbreviations(
         &self,
         steps: impl Iterator<Item = usize>,
     ) -> (Abbreviations, Vec<String>) {
         let mut abbreviations = Abbreviations::of(self.steps, Some(self.explanation));
-        // A page has the whole text of each step beside the diagram.
-        let texts = steps.filter(|_| !self.is_embedded).flat_map(|step| {
+        let texts = steps.flat_map(|step| {
             let labels = self.marks(step).iter().filter_map(|it| it.text.as_deref());
             labels.chain([&*self.steps[step].text])
         });
@@ -144,17 +151,12 @@ impl<'a> Sequence<'a> {
         if !self.is_embedded {
             writeln!(svg, "{}", defined())?;
         }
-        for row in usize::from(self.is_embedded)..=rows {
+        for row in 0..=rows {
             self.draw_text(svg, &layout, row, width)?;
         }
         self.draw_lanes(svg, &layout)?;
-        for row in 1..=rows {
-            let marks = self.marks(row - 1);
-            for mark in marks.iter().filter(|mark| mark.from.is_none()) {
-                // A write is drawn below the event that causes it.
-                let is_cause = |other: &Mark| other.lane == mark.lane && other.kind != mark.kind;
-                let is_below = mark.kind == MarkKind::Write && marks.iter().any(is_cause);
-                let y = layout.y(row) + if is_below { 9 } else { 0 };
+        for (mark, y) in self.events(&layout) {
+            if mark.from.is_none() {
                 draw_event(svg, mark.kind, (layout.x(&mark.lane), y))?;
             }
         }
@@ -162,12 +164,7 @@ impl<'a> Sequence<'a> {
             draw_arrow(svg, arrow)?;
         }
         for read in &layout.reads {
-            let (x, y) = read.corner;
-            let (width, height) = read.size;
-            writeln!(
-                svg,
-                "<rect class='read' x='{x}' y='{y}' width='{width}' height='{height}' rx='3'/>"
-            )?;
+            draw_box(svg, read.corner, read.size)?;
             read.lines
                 .iter()
                 .try_for_each(|line| draw_label(svg, line))?;
@@ -186,7 +183,19 @@ impl<'a> Sequence<'a> {
                 "<path class='cycle' d='M{x} {bottom}h6V{top}h-6m4 -4l-4 4l4 4'><title>repeats forever</title></path>"
             )?;
         }
-        writeln!(svg, "</svg>")
+        writeln!(svg, "<g class='key'>")?;
+        for entry in &layout.legend {
+            draw_entry(svg, entry)?;
+        }
+        writeln!(svg, "</g></svg>")
+    }
+
+    /// Returns all events in order, with their y coordinates.
+    fn events(&self, layout: &Layout<'_>) -> impl Iterator<Item = (&Mark, usize)> {
+        (1..=self.steps.len()).flat_map(|row| {
+            let tracks = layout.tracks(row).iter().copied();
+            self.marks_of_row(row).iter().zip(tracks)
+        })
     }
 
     fn title(&self) -> String {
@@ -222,15 +231,6 @@ impl<'a> Sequence<'a> {
                 layout.bottom(row) - top
             )?;
         }
-        let base = layout.y(row) + 4;
-        let x = layout.texts + 6;
-        if self.is_embedded {
-            let mark = if violates.is_some() { " ✗" } else { "" };
-            write!(
-                svg,
-                "<text class='number' x='{x}' y='{base}'>{row}{mark}</text>"
-            )?;
-        }
         for line in layout.captions(row) {
             draw_label(svg, line)?;
         }
@@ -243,29 +243,18 @@ impl<'a> Sequence<'a> {
             draw_label(svg, &Label::new("node", (x - width(name) / 2, 20), name))?;
             let mut runs = lane.runs;
             let mut from = layout.y(0) - 4;
-            let mut segment = |svg: &mut String, runs: bool, to: usize| {
-                let class = if runs { "lane" } else { "lane stopped" };
-                let line = writeln!(
-                    svg,
-                    "<line class='{class}' x1='{x}' y1='{from}' x2='{x}' y2='{to}'/>"
-                );
-                from = to;
-                line
-            };
-            for row in 1..=self.steps.len() {
-                let marks = self.marks(row - 1).iter();
-                let here = marks.filter(|mark| mark.lane == lane.name);
-                let runs_after = here.fold(runs, |runs, mark| match mark.kind {
+            for (mark, y) in self.events(layout) {
+                let runs_after = match mark.kind {
                     MarkKind::Start => true,
                     MarkKind::Stop | MarkKind::Crash => false,
                     _ => runs,
-                });
-                if runs_after != runs {
-                    segment(svg, runs, layout.y(row))?;
-                    runs = runs_after;
+                };
+                if mark.lane == lane.name && runs_after != runs {
+                    draw_lane(svg, runs, *x, from..y)?;
+                    (runs, from) = (runs_after, y);
                 }
             }
-            segment(svg, runs, layout.bottom(self.steps.len()))?;
+            draw_lane(svg, runs, *x, from..layout.bottom(self.steps.len()))?;
         }
         Ok(())
     }
@@ -292,10 +281,17 @@ fn draw_event(svg: &mut String, kind: MarkKind, (x, y): Point) -> fmt::Result {
             let (x, y) = (x - 4, y - 3);
             writeln!(
                 svg,
-                "<rect class='write' x='{x}' y='{y}' width='8' height='7'><title>written to disk</title></rect>"
+                "<rect class='write' x='{x}' y='{y}' width='8' height='7'/>"
             )
         }
-        MarkKind::Crash | MarkKind::Fault => cross(svg, (x, y)),
+        MarkKind::Crash => cross(svg, (x, y)),
+        MarkKind::Fault => {
+            let (left, right, top, bottom) = (x - 6, x + 6, y - 6, y + 5);
+            writeln!(
+                svg,
+                "<path class='fault' d='M{x} {top}L{right} {bottom}L{left} {bottom}Z'/>"
+            )
+        }
         _ => writeln!(svg, "<circle class='local' cx='{x}' cy='{y}' r='5'/>"),
     }
 }
@@ -319,6 +315,47 @@ fn draw_arrow(svg: &mut String, arrow: &Arrow) -> fmt::Result {
         .label
         .iter()
         .try_for_each(|line| draw_label(svg, line))
+}
+
+fn draw_entry(svg: &mut String, entry: &Entry) -> fmt::Result {
+    let (x, y) = entry.start;
+    let (middle, right) = (x + SAMPLE / 2, x + SAMPLE);
+    match entry.sample {
+        Sample::Event(kind) => draw_event(svg, kind, (middle, y))?,
+        Sample::Arrow(kind) => {
+            let cross = match kind {
+                MarkKind::Lost => Some((right, y)),
+                MarkKind::Damaged => Some((x + 8, y)),
+                _ => None,
+            };
+            let arrow = Arrow {
+                kind,
+                points: vec![(x, y), (right, y)],
+                cross,
+                label: Vec::new(),
+            };
+            draw_arrow(svg, &arrow)?;
+        }
+        Sample::Stopped => draw_lane(svg, false, middle, y - 8..y + 8)?,
+        Sample::Value => draw_box(svg, (x, y - 7), (SAMPLE, 14))?,
+    }
+    draw_label(svg, &entry.label)
+}
+
+fn draw_lane(svg: &mut String, runs: bool, x: usize, span: Range<usize>) -> fmt::Result {
+    let class = if runs { "lane" } else { "lane stopped" };
+    let Range { start, end } = span;
+    writeln!(
+        svg,
+        "<line class='{class}' x1='{x}' y1='{start}' x2='{x}' y2='{end}'/>"
+    )
+}
+
+fn draw_box(svg: &mut String, (x, y): Point, (width, height): Point) -> fmt::Result {
+    writeln!(
+        svg,
+        "<rect class='read' x='{x}' y='{y}' width='{width}' height='{height}' rx='3'/>"
+    )
 }
 
 /// Draws a text at exactly the width that the layout reserved, whichever font the viewer has.
