@@ -4,10 +4,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use concord::models::SYSTEMS;
+use serde_json::Value;
 
 use crate::chromium::Page;
 use crate::explore::serve;
-use crate::support::toys;
+use crate::support::{concord, toys};
 use crate::toy;
 
 const CURRENT: &str = ".view.shown .steps li.current";
@@ -60,13 +61,11 @@ fn report_page_steps_through_a_violation_offline() {
     assert_eq!(page.value(&number), 2);
     page.click(".view.shown .sequence .row[data-step='4'] rect");
     assert_eq!(page.value(&number), 4);
+    page.click(".view.shown .steps > summary");
     page.click(".view.shown li[data-step='1'] button");
     assert_eq!(page.value(&number), 1);
-    assert!(
-        page.text(CURRENT).contains("[0, 0] → [1, 0]"),
-        "{}",
-        page.text(CURRENT)
-    );
+    let selected = page.text(".view.shown .selected");
+    assert!(selected.contains("[0, 0] → [1, 0]"), "{selected}");
 }
 
 fn wait_for_steps(page: &mut Page, count: usize) {
@@ -168,4 +167,138 @@ fn manual_walk_preserves_64_bit_numbers() {
         "document.querySelector('#by-hand.shown') !== null && {number} === {steps}"
     ));
     assert!(page.text("#by-hand").contains("✗ this state violates"));
+}
+
+/// Opens a served page, and waits until all its checks have finished.
+pub(crate) fn open_finished(url: &str) -> Page {
+    let mut page = Page::open();
+    page.go(url, false);
+    page.wait(
+        "document.querySelector('#overview') && !document.querySelector('progress') || false",
+    );
+    page
+}
+
+/// Returns whether an element is at its own centre, and so neither outside the window nor covered.
+fn is_in_sight(page: &mut Page, selector: &str) -> bool {
+    let expression = format!(
+        "(() => {{ const element = document.querySelector({selector:?});
+         const {{ x, y, width, height }} = element.getBoundingClientRect();
+         return element.contains(document.elementFromPoint(x + Math.min(width / 2, 100), y + height / 2)); }})()"
+    );
+    page.value(&expression) == true
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn the_page_has_the_drawing_of_graph() {
+    const VARIANT: &str = "pullsync/uploaders@partial_sealed";
+    let directory = tempfile::tempdir().unwrap();
+    let [out, report] = ["out", "page.html"].map(|name| directory.path().join(name));
+    let run = |arguments: &str| concord(&Vec::from_iter(arguments.split(' ')), b"").output;
+    run(&format!("check {VARIANT} --out {}", out.display()));
+    run(&format!("report {VARIANT} --html {}", report.display()));
+    let saved = fs::read_dir(out).unwrap().next().unwrap().unwrap().path();
+    let image = directory.path().join("drawing.svg");
+    fs::write(&image, run(&format!("graph {}", saved.display()))).unwrap();
+
+    let [of_file, of_page] = [(image, "svg"), (report, ".view.shown .sequence")].map(|(file, root)| {
+        let mut page = Page::open();
+        page.go(&format!("file://{}", file.display()), true);
+        page.value(&format!(
+            "[...document.querySelector({root:?}).querySelectorAll('text, polyline, line, circle, path, .read, .write')]
+             .map((part) => [...part.attributes].map((it) => it.value).join() + part.textContent)"
+        ))
+    });
+    assert_eq!(of_page, of_file);
+    for text in ["lost message", "what the node reads", "1. a "] {
+        assert!(
+            of_page.to_string().contains(text),
+            "no `{text}` in {of_page}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_sampled_model_has_one_verdict() {
+    let mut page = open_finished(&serve(SYSTEMS, "broadcast/walks"));
+    assert!(page.text(".headline").starts_with("✓ sampled"));
+    let marks =
+        "document.querySelectorAll(':is(nav, .verdicts, .chips, .wide) :is(.bad, .open)').length";
+    assert_eq!(page.value(marks), 0);
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_run_that_hits_a_limit_is_inconclusive_and_says_why() {
+    let mut page = open_finished(&serve(toy::SYSTEMS, "tank/guarded --max-states 3"));
+    assert!(page.text(".headline").contains("inconclusive"));
+    let verdicts = page.text(".verdicts");
+    assert!(
+        verdicts.contains("? inconclusive") && verdicts.contains("state limit"),
+        "{verdicts}"
+    );
+    assert_eq!(
+        page.value("document.querySelector('.headline .good, .verdicts .good')"),
+        Value::Null
+    );
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_walk_branches_at_the_selected_step_and_survives_the_overview() {
+    let mut page = open_finished(&serve(toy::SYSTEMS, "tank/guarded@no_guard"));
+    page.click(".view.shown [data-walk]");
+    wait_for_steps(&mut page, 4);
+    for step in [3, 2, 1] {
+        page.press("ArrowLeft");
+        page.wait(&format!(
+            "document.querySelector('.choices').dataset.after === '{step}'"
+        ));
+    }
+    page.reload();
+    page.wait("document.querySelector('#by-hand.shown .steps .current')?.dataset.step === '1'");
+    wait_for_steps(&mut page, 4);
+
+    page.click("#by-hand .enabled li:last-child button");
+    wait_for_steps(&mut page, 2);
+    assert_eq!(page.value("'take' in document.activeElement.dataset"), true);
+
+    page.click("nav a[href='#overview']");
+    page.wait("document.querySelector('#overview.shown') !== null");
+    page.click("nav a[href='#by-hand']");
+    wait_for_steps(&mut page, 2);
+
+    page.value("location.hash = 'by-hand?variant=correct&actions=[{'");
+    page.wait("document.querySelector('.error') !== null");
+    assert_eq!(
+        page.text(".error"),
+        "Cannot load the walk: its address is incomplete or was changed"
+    );
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn a_narrow_window_shows_the_verdict_the_values_and_the_selected_step() {
+    let mut page = open_finished(&serve(SYSTEMS, "counter/crdt@state_overwrites"));
+    page.resize(400, 500);
+    assert_eq!(
+        page.value("document.documentElement.scrollWidth <= 400"),
+        true
+    );
+    assert!(is_in_sight(&mut page, ".verdicts .good"));
+    let steps = page.value("document.querySelectorAll('.view.shown .steps ol > li').length");
+    for step in (0..steps.as_u64().unwrap()).rev() {
+        page.press("ArrowLeft");
+        assert_eq!(
+            page.value("location.hash"),
+            format!("#overview?step={step}")
+        );
+        assert!(
+            is_in_sight(&mut page, ".view.shown .row.current rect"),
+            "{step}"
+        );
+        assert!(is_in_sight(&mut page, ".view.shown .selected td"), "{step}");
+    }
 }

@@ -124,6 +124,13 @@ impl Page {
         self.wait("window.isStale === undefined && document.readyState === 'complete'");
     }
 
+    /// Sets the size of the window, in pixels.
+    pub(crate) fn resize(&mut self, width: u32, height: u32) {
+        let metrics =
+            json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
+        self.ask("Emulation.setDeviceMetricsOverride", metrics);
+    }
+
     /// Sets the directory for downloaded files.
     pub(crate) fn download_to(&mut self, directory: &Path) {
         let behavior = json!({"behavior": "allow", "downloadPath": directory});

@@ -13,7 +13,7 @@ use crate::support::toys;
 use crate::toy;
 
 /// Serves a model until the process ends, and returns the URL.
-pub(crate) fn serve(systems: &'static [System], name: &'static str) -> String {
+pub(crate) fn serve(systems: &'static [System], arguments: &'static str) -> String {
     let (reader, mut writer) = std::io::pipe().unwrap();
     thread::spawn(move || {
         let mut console = Console {
@@ -24,7 +24,8 @@ pub(crate) fn serve(systems: &'static [System], name: &'static str) -> String {
             interrupt: Arc::default(),
             owns_process: false,
         };
-        let arguments = ["concord", "explore", name, "--addr", "127.0.0.1:0"];
+        let arguments = format!("concord explore {arguments} --addr 127.0.0.1:0");
+        let arguments = arguments.split(' ');
         cli::run(systems, arguments.map(OsString::from), &mut console)
     });
     let mut url = String::new();
@@ -90,7 +91,7 @@ fn explorer_is_served_at_the_printed_address() {
             r#"{"variant":"correct","beginning":9}"#,
             "no such initial state",
         ),
-        ("{", "EOF"),
+        ("{", "its address is incomplete"),
     ] {
         let refused = post(body);
         assert!(

@@ -20,7 +20,7 @@ fn counterexample_files_have_the_names_in_the_json_report() {
     let out = out.replace(' ', "-");
     let name = "tank-guarded-no_guard-never_overflows.json";
     for _ in 0..2 {
-        let ran = toys(&format!("check tank --out {out} --format json"));
+        let ran = toys(&format!("check tank/*@* --out {out} --format json"));
         let document = ran.document();
         let reference = &document["runs"][1]["properties"][0]["counterexample"];
         assert_eq!(reference["file"], name);
@@ -30,6 +30,23 @@ fn counterexample_files_have_the_names_in_the_json_report() {
     assert_eq!(saved["schema"], "concord.counterexample/1");
     assert_eq!(saved["steps"].as_array().unwrap().len(), 4);
     assert_eq!(fs::read_dir(out).unwrap().count(), 2);
+}
+
+#[test]
+fn out_saves_a_caught_variant_only_on_request() {
+    let saved = |selection: &str| {
+        let directory = tempfile::tempdir().unwrap();
+        toys(&format!(
+            "check {selection} --out {}",
+            directory.path().display()
+        ));
+        fs::read_dir(directory).unwrap().count()
+    };
+    assert_eq!(saved("tank"), 0);
+    assert_eq!(saved("tank tank/guarded@no_guard"), 1);
+    assert_eq!(saved("tank --faults"), 2);
+    assert_eq!(saved("tank broken"), saved("broken"));
+    assert!(saved("broken") > 0);
 }
 
 #[test]

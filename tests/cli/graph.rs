@@ -104,7 +104,7 @@ fn svg_output_requires_graphviz() {
 fn a_counterexample_is_drawn_as_a_sequence() {
     let directory = tempfile::tempdir().unwrap();
     let out = directory.path().display();
-    assert_eq!(toys(&format!("check odd --out {out}")).code, 0);
+    assert_eq!(toys(&format!("check odd --faults --out {out}")).code, 0);
     let file = format!("{out}/odd-tank-no_guard-never_overflows.json");
     let svg = toys(&format!("graph {file}")).output;
     assert!(

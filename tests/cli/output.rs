@@ -142,14 +142,26 @@ fn list_text_shows_models_properties_and_variants() {
 }
 
 #[test]
-fn list_prints_the_core_below_the_model_name() {
-    let output = crate::support::concord(&["list", "causal/relay", "causal/framed"], b"").output;
+fn list_gives_each_of_several_models_one_line() {
+    let listed = concord(&["list", "counter"], b"").output;
+    let is_described = |line: &str| line.starts_with("counter/") && line.contains("  Checks ");
+    assert!(listed.lines().all(is_described), "{listed}");
+    assert!(listed.lines().count() > 20, "{listed}");
+    let detailed = concord(&["list", "causal/relay", "causal/framed", "-v"], b"").output;
     for text in [
         "  causal/relay\n    Checks the current core",
         "  causal/framed\n    Checks upstream's design",
     ] {
-        assert!(output.contains(text), "no `{text}` in {output}");
+        assert!(detailed.contains(text), "no `{text}` in {detailed}");
     }
+}
+
+#[test]
+fn a_pass_names_its_properties_and_a_failure_does_not() {
+    let passed = toys("check tank/guarded@correct").output;
+    assert!(passed.contains("  properties: never_overflows"), "{passed}");
+    let failed = toys("check broken").output;
+    assert!(!failed.contains("properties:"), "{failed}");
 }
 
 #[test]

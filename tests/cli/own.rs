@@ -85,7 +85,7 @@ fn custom_models_can_be_listed_checked_and_rerun() {
 
     let directory = tempfile::tempdir().unwrap();
     let out = directory.path().display();
-    let checked = command(&format!("check --format json --out {out}"));
+    let checked = command(&format!("check *@* --format json --out {out}"));
     assert_eq!((checked.code, &*checked.errors), (0, ""));
     let runs = &checked.document()["runs"];
     assert_eq!(runs[0]["states"], 3);

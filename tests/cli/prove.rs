@@ -17,7 +17,10 @@ fn every_proof_is_listed_under_a_name_that_no_model_has() {
     let models = concord("list").output;
     for proof in concord::prove::proofs() {
         assert!(listed.lines().any(|line| line == proof.name()), "{listed}");
-        assert!(models.lines().all(|line| line != proof.name()), "{models}");
+        assert!(
+            models.split_whitespace().all(|word| word != proof.name()),
+            "{models}"
+        );
         assert!(!proof.variants().is_empty(), "{}", proof.name());
     }
     let without = concord("prove stats");

@@ -21,7 +21,7 @@ fn rerun(property: &str, change: impl FnOnce(&mut Value)) -> Ran {
 fn saved(property: &str) -> (TempDir, PathBuf) {
     let directory = tempdir().unwrap();
     let out = directory.path().display();
-    assert_eq!(toys(&format!("check tank --out {out}")).code, 0);
+    assert_eq!(toys(&format!("check tank/*@* --out {out}")).code, 0);
     let file = directory
         .path()
         .join(format!("tank-guarded-{property}.json"));
@@ -352,7 +352,7 @@ fn replaced_counterexamples_are_replayed_by_name_but_not_by_a_glob() {
         let mut earlier: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
         earlier["steps"].as_array_mut().unwrap().truncate(step);
         fs::write(&file, earlier.to_string()).unwrap();
-        assert_eq!(toys(&format!("check tank --out {out}")).code, 0);
+        assert_eq!(toys(&format!("check tank/*@* --out {out}")).code, 0);
     };
     let glob = || {
         let entries = fs::read_dir(directory.path()).unwrap();
@@ -391,7 +391,10 @@ fn earlier_counterexample_stays_if_it_cannot_be_set_aside() {
     earlier["steps"].as_array_mut().unwrap().truncate(1);
     fs::write(&file, earlier.to_string()).unwrap();
     fs::write(directory.path().join(".replaced"), "").unwrap();
-    let ran = toys(&format!("check tank --out {}", directory.path().display()));
+    let ran = toys(&format!(
+        "check tank/*@* --out {}",
+        directory.path().display()
+    ));
     assert!(ran.errors.contains("cannot copy"), "{ran:?}");
     assert_eq!(fs::read_to_string(&file).unwrap(), earlier.to_string());
 }

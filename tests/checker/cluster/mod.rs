@@ -756,7 +756,9 @@ fn a_path_is_drawn_as_a_sequence_diagram() {
         .collect();
     path.push((run(&model, &steps), None));
     let svg = model.sequence_diagram(&path);
-    let count = |part: &str| svg.matches(part).count();
+    let (drawing, legend) = svg.split_once("<g class='key'>").unwrap();
+    assert!(legend.contains(">crash<") && !legend.contains(">lost message<"));
+    let count = |part: &str| drawing.matches(part).count();
     assert_eq!(count("class='node'"), 2);
     assert_eq!(count("class='message'"), 1);
     // Sent by the third step, delivered by the fourth.

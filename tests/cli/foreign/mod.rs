@@ -18,6 +18,7 @@ mod time;
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::{Command, Stdio};
 use std::{env, fs, thread};
 
@@ -59,8 +60,8 @@ impl Project {
         ran(&mut self.command(arguments, variant))
     }
 
-    /// Returns the page with the results of `explore`.
-    fn explore(&self, variant: &str) -> String {
+    /// Passes the URL of `explore` to `visit`.
+    fn serving<T>(&self, variant: &str, visit: impl FnOnce(&str) -> T) -> T {
         let arguments = "explore --scenario scenario --addr 127.0.0.1:0";
         let mut command = self.command(arguments, Some(variant));
         command.stdout(Stdio::piped()).stderr(Stdio::null());
@@ -68,14 +69,18 @@ impl Project {
         let mut url = String::new();
         let mut output = BufReader::new(explorer.stdout.take().unwrap());
         output.read_line(&mut url).unwrap();
-        let address = url
-            .trim()
-            .trim_start_matches("http://")
-            .trim_end_matches('/');
-        let report = ask(address, "GET /report HTTP/1.0\r\n\r\n");
+        let result = catch_unwind(AssertUnwindSafe(|| visit(url.trim())));
         explorer.kill().unwrap();
         explorer.wait().unwrap();
-        report
+        result.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+
+    /// Returns the page with the results of `explore`.
+    fn explore(&self, variant: &str) -> String {
+        self.serving(variant, |url| {
+            let address = url.trim_start_matches("http://").trim_end_matches('/');
+            ask(address, "GET /report HTTP/1.0\r\n\r\n")
+        })
     }
 
     fn check(&self, variant: &str, flags: &str) -> Ran {
@@ -378,6 +383,25 @@ fn every_subcommand_reports_a_violation_of_the_second_model() {
         report.contains("First counterexample") && report.contains("node/crdt"),
         "{report}"
     );
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs chromium"]
+fn a_counterexample_of_a_node_is_drawn_and_can_be_continued() {
+    Project::new(SMALL).serving("by_value", |url| {
+        let mut page = crate::browser::open_finished(url);
+        assert!(page.text(".headline .bad").contains("failed"));
+        assert!(
+            page.text(".view.shown .sequence .key")
+                .contains("what the node reads")
+        );
+        page.press("ArrowLeft");
+        let step = page.text(".view.shown .steps .current > button");
+        page.click(".view.shown [data-walk]");
+        page.wait("document.querySelector('#by-hand.shown [data-take]') !== null");
+        assert_eq!(page.text("#by-hand .steps .current > button"), step);
+    });
 }
 
 #[test]
