@@ -30,6 +30,7 @@ fn linking_pages() -> Vec<Page> {
         "CONTRIBUTING.md",
         "CHANGELOG.md",
         "models/plain/README.md",
+        "reports/README.md",
         "reports/benchmarks.md",
     ];
     let mut pages: Vec<Page> = names.map(Page::read).into();

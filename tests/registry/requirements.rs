@@ -10,9 +10,12 @@ use concord_checker::registry::{Property, Subject, System};
 const REPORT: &str = "reports/requirements.md";
 const HEADING: &str = "# Requirements
 
-Each row is an invariant or a liveness requirement of a specification. The columns name the searched models of the
-current core, the properties of `SYSTEM/walks`, the files of loom tests, the proofs, and the searched models of other
-cores. A search counts only if it reaches a witness of the property, and a proof covers only the functions that it names.
+Each row is an invariant or a liveness requirement of a specification. It gives the first sentence of the statement;
+the specification has the rest, the assumptions, and the sections and rules that a statement cites.
+
+The other columns name the searched models of the current core, the properties of `SYSTEM/walks`, the files of loom tests,
+the proofs, and the searched models of other cores.
+A search counts only if it reaches a witness of the property, and a proof covers only the functions that it names.
 An empty cell means that there is no such evidence.
 
 `INSTA_UPDATE=always cargo test --workspace --test registry requirements::` writes this file.
@@ -72,35 +75,122 @@ const EXEMPT: &[(&str, &str)] = &[
     ),
 ];
 
+/// The statements of the requirements whose rows only refer to another place.
+const STATED_ELSEWHERE: &[(&str, &str)] = &[
+    (
+        "STA-S9",
+        "replicas that merged the same set of blocks since their last total loss have equal entries (CTR-S1)",
+    ),
+    (
+        "STA-S10",
+        "bumps of one (tweet, stat) never change the read of a different one (CTR-S11)",
+    ),
+    (
+        "STA-L1",
+        "eventually all replicas have equal entries and equal reads (CTR-L1)",
+    ),
+    (
+        "composed_1",
+        "each committed key belonged to the committing group at the observed version (13.7)",
+    ),
+    (
+        "composed_1a",
+        "each committed key also belonged to the committing group at the version that was current on the judging engine when the commit was applied (13.7)",
+    ),
+];
+
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Returns the ids of a specification: the first cells such as `CTR-S1`, and the names that begin a row or an item in
-/// its section on invariants.
-fn requirements(system: &System) -> Vec<String> {
+struct Requirement {
+    id: String,
+    statement: String,
+}
+
+/// Returns the requirements of a specification: the rows with an id such as `CTR-S1`, and the names that begin a row or
+/// an item in its section on invariants.
+fn requirements(system: &System) -> Vec<Requirement> {
     let text = fs::read_to_string(root().join(format!("docs/spec/{}.md", system.name)))
         .expect("it has a spec");
-    let mut ids = Vec::new();
+    // An item of a list continues on indented lines.
+    let text = text.replace("\n  ", " ");
+    let mut found = Vec::new();
     let mut is_in_section = false;
     for line in text.lines() {
         if line.starts_with("## ") {
             is_in_section = line.ends_with("Invariants") || line.ends_with("Properties");
         }
-        let Some(item) = line.strip_prefix("| ").or(line.strip_prefix("- ")) else {
+        let cells: Vec<&str> = if let Some(row) = line.strip_prefix("| ") {
+            row.trim_end_matches('|').split(" | ").collect()
+        } else if let Some(item) = line.strip_prefix("- ") {
+            item.splitn(2, ':').collect()
+        } else {
             continue;
         };
-        let head = item.split(['|', ':']).next().unwrap_or_default().trim();
-        if matches!(
-            head.as_bytes(),
-            [_, _, _, b'-', b'S' | b'L', b'0'..=b'9', ..]
-        ) {
-            ids.push(head.to_owned());
+        let head = cells[0].trim();
+        if starts_with_id(head) {
+            // A name lies between the id and the statement.
+            found.push(requirement(head, cells.get(2).copied()));
         } else if is_in_section {
-            ids.extend(head.split('`').skip(1).step_by(2).map(str::to_owned));
+            for name in head.split('`').skip(1).step_by(2) {
+                found.push(requirement(name, cells.get(1).copied()));
+            }
         }
     }
-    ids
+    found
+}
+
+/// Returns whether a text begins with an id such as `CTR-S1`.
+fn starts_with_id(text: &str) -> bool {
+    matches!(
+        text.as_bytes(),
+        [_, _, _, b'-', b'S' | b'L', b'0'..=b'9', ..]
+    )
+}
+
+/// Makes a requirement whose statement fits into a table's cell. Panics if it has none.
+fn requirement(id: &str, text: Option<&str>) -> Requirement {
+    let text = match STATED_ELSEWHERE.iter().find(|row| row.0 == id) {
+        Some(row) => row.1,
+        None => text.unwrap_or_default(),
+    };
+    let text = without_links(text.trim());
+    let sentence = first_sentence(&text);
+    let is_reference = sentence.starts_with("see ") || starts_with_id(sentence);
+    assert!(
+        !sentence.is_empty() && !is_reference,
+        "{id} has no statement; give it one in its specification, or in `STATED_ELSEWHERE`"
+    );
+    Requirement {
+        id: id.to_owned(),
+        // The bars in a row are already escaped, but those in an item are not.
+        statement: sentence.replace("\\|", "|").replace('|', "\\|"),
+    }
+}
+
+/// Returns the text before the first period that precedes a space or the end, and is no part of an ellipsis.
+fn first_sentence(text: &str) -> &str {
+    for (at, _) in text.match_indices(". ") {
+        if !text[..at].ends_with('.') {
+            return &text[..at];
+        }
+    }
+    text.strip_suffix('.').unwrap_or(text)
+}
+
+/// Replaces each link by its label, because its target is relative to the specification.
+fn without_links(text: &str) -> String {
+    let mut plain = String::new();
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once("](") {
+        let (prose, label) = before.rsplit_once('[').expect("a link begins");
+        plain.push_str(prose);
+        plain.push_str(label);
+        rest = after.split_once(')').expect("a link ends").1;
+    }
+    plain.push_str(rest);
+    plain
 }
 
 fn lists(ids: &str, id: &str) -> bool {
@@ -121,8 +211,8 @@ fn table(system: &System, unchecked: &mut Vec<String>) -> String {
     let (current, other): (Vec<_>, Vec<_>) = (system.models)()
         .into_iter()
         .partition(|model| sampled.is_none() || model.summary().contains("current core"));
-    let mut text = "| requirement | searches | walks | loom | proofs | other cores |\n|---|---|---|---|---|---|\n".to_owned();
-    for id in requirements(system) {
+    let mut text = "| requirement | statement | searches | walks | loom | proofs | other cores |\n|---|---|---|---|---|---|---|\n".to_owned();
+    for Requirement { id, statement } in requirements(system) {
         let searches = |models: &[Box<dyn Subject>]| {
             let checking = models
                 .iter()
@@ -148,7 +238,7 @@ fn table(system: &System, unchecked: &mut Vec<String>) -> String {
         }
         writeln!(
             text,
-            "| `{id}` | {} |",
+            "| `{id}` | {statement} | {} |",
             cells.map(|names| names.join(", ")).join(" | ")
         )
         .expect("a string grows");
@@ -161,7 +251,9 @@ fn every_requirement_has_a_property_and_a_row_in_the_report() {
     let mut text = HEADING.to_owned();
     let mut unchecked = Vec::new();
     for system in SYSTEMS {
-        text += &format!("\n## {}\n\n{}", system.name, table(system, &mut unchecked));
+        let name = system.name;
+        let rows = table(system, &mut unchecked);
+        text += &format!("\n## [{name}](../docs/spec/{name}.md)\n\n{rows}");
     }
     text += "\n## Without a property on a current core\n\n";
     for (ids, reason) in EXEMPT {
@@ -189,7 +281,7 @@ fn listed_loom_tests_proofs_and_requirements_exist() {
         .chain(PROOFS)
         .flat_map(|(_, ids)| ids.split(' '))
     {
-        assert!(known.iter().any(|known| known == id), "{id}");
+        assert!(known.iter().any(|known| known.id == id), "{id}");
     }
     for (name, _) in LOOM {
         assert!(
