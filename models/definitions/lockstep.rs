@@ -20,6 +20,7 @@ use stateright::Model;
 use crate::comparisons::{Agreement, Comparisons, Recorded};
 use crate::mismatch::mismatch_text;
 use crate::predicates::last_step;
+use crate::story;
 
 pub(crate) use crate::mismatch::{Comparison, compare};
 
@@ -55,6 +56,8 @@ pub(crate) trait Pair:
     fn kind(action: &Self::Action) -> &'static str;
 
     /// Applies an enabled action to the implementation and the reference, and compares their results.
+    ///
+    /// It reports its events to the [`story`]. A step that reports none is drawn on the lane `caller`.
     fn step(&mut self, action: Self::Action) -> Comparison;
 
     fn is_witness(&self) -> bool;
@@ -66,6 +69,16 @@ pub(crate) trait Pair:
 
     /// Returns an action as counterexamples display it.
     fn describe(action: &Self::Action) -> String;
+
+    /// Describes an action with the arguments that this state gives it. The step adds its [outcomes](story::outcome).
+    fn describe_step(&self, action: &Self::Action) -> String {
+        Self::describe(action)
+    }
+
+    /// Returns the lane of each running participant, with the value that it reads. The first step starts these lanes.
+    fn views(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
 
     /// Returns the states of the implementation and the reference as an object that counterexamples display.
     fn displayed(&self) -> Value;
@@ -161,7 +174,16 @@ impl<P: Pair> Model for Lockstep<P> {
     fn next_state(&self, last: &Run<P>, action: Self::Action) -> Option<Run<P>> {
         let mut run = last.clone();
         match action {
-            Action::Start(setup) => run.pair = Some(P::new(&setup, self.strategies)),
+            Action::Start(setup) => {
+                let pair = run
+                    .pair
+                    .insert(story::untold(|| P::new(&setup, self.strategies)));
+                if story::is_told() {
+                    for (lane, _) in pair.views() {
+                        story::event(MarkKind::Start, &lane);
+                    }
+                }
+            }
             Action::Step(action) => {
                 let pair = run.pair.as_mut()?;
                 let error = self
@@ -219,8 +241,30 @@ impl<P: Pair> Checkable for Lockstep<P> {
         parts
     }
 
-    fn mark(&self, _: &Self::Action) -> Option<Mark> {
-        Some(Mark::new(MarkKind::Local, "caller".to_owned()))
+    fn describe_step(&self, run: &Run<P>, action: &Self::Action) -> Option<String> {
+        let Action::Step(step) = action else {
+            return None;
+        };
+        let text = run.pair.as_ref()?.describe_step(step);
+        Some(story::step_text(self, run, action.clone(), text))
+    }
+
+    fn views(&self, run: &Run<P>) -> Vec<(String, String)> {
+        run.pair.as_ref().map_or_else(Vec::new, P::views)
+    }
+
+    fn marks(&self, runs: &[Run<P>], actions: &[Self::Action]) -> Vec<Vec<Mark>> {
+        let mut steps = story::marks(self, runs, actions);
+        for marks in &mut steps {
+            if marks.is_empty() {
+                marks.push(Mark::new(MarkKind::Local, "caller"));
+            }
+            // The messages that a setup leaves in flight were sent in the first step.
+            for sent in marks.iter_mut().filter_map(|mark| mark.sent.as_mut()) {
+                *sent = (*sent).max(1);
+            }
+        }
+        steps
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {

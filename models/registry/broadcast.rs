@@ -4,7 +4,7 @@ use concord_checker::registry::{NotExpressible, Subject, System};
 use concord_model_definitions::broadcast::{capacities, inbox, steps};
 use concord_model_definitions::replay;
 
-use crate::systems::checking;
+use crate::systems::{checking, presets};
 
 /// The registry entry of the broadcaster system.
 pub const SYSTEM: System = System {
@@ -65,16 +65,19 @@ pub const SYSTEM: System = System {
     ],
 };
 
-const CORE: &str =
-    "Checks the current core, `broadcast::Channel` and its calls, which `Inbox` runs.";
+/// The summaries of the [`capacities`], in their order.
+const CAPACITIES: [&str; 3] = [
+    "Checks the current core under every interleaving of threads on a queue of one message, with a consumer that gives up.",
+    "Checks the current core under every interleaving of threads on a queue of two messages, which can regain room during a drop.",
+    "Checks the current core under every interleaving of threads on a queue of three messages, which must drop only the oldest.",
+];
+const STEPS: &str = "Checks the current core against the specification's table of steps, including blocked calls and stray inputs.";
 const SHELL: &str =
     "Checks the current core inside a real `Broadcaster`, with tasks that wait on its `Inbox`.";
 
 fn models() -> Vec<Box<dyn Subject>> {
-    let groups = [
-        checking(CORE, capacities()),
-        checking(CORE, [steps::model()]),
-        checking(SHELL, [inbox::model()]),
-    ];
-    groups.into_iter().flatten().collect()
+    let mut models = presets(CAPACITIES.into_iter().zip(capacities()));
+    models.extend(checking(STEPS, [steps::model()]));
+    models.extend(checking(SHELL, [inbox::model()]));
+    models
 }

@@ -15,9 +15,9 @@ fn messages(process: &Process, fate: Fate) -> Vec<u8> {
 
 /// Returns the name of the thread that takes the last step.
 fn actor(threads: &Threads, actions: &[Action]) -> &'static str {
-    actions.last().map_or("setup", |action| {
-        threads.programs[usize::from(action.thread())].name
-    })
+    actions
+        .last()
+        .map_or("setup", |action| threads.name(action.thread()))
 }
 
 pub(super) fn panic(threads: &Threads, states: &[Process], actions: &[Action]) -> String {
@@ -40,8 +40,9 @@ pub(super) fn newest_lost(threads: &Threads, states: &[Process], actions: &[Acti
     let (before, after) = last_step(states);
     if after.core.channel().pending().len() < before.core.channel().pending().len() {
         return format!(
-            "a newer message than the oldest is dropped while {}",
-            queue_text(before)
+            "a newer message than the oldest is dropped: {}, and then {}",
+            queue_text(before),
+            queue_text(after)
         );
     }
     let message = actions
@@ -49,7 +50,7 @@ pub(super) fn newest_lost(threads: &Threads, states: &[Process], actions: &[Acti
         .and_then(|action| threads.message(before, action.thread().into()));
     message.map_or(String::new(), |message| {
         format!(
-            "the Receive of message {message} ended, but no Next returned that message and {}",
+            "the Receive of message {message} ended, so that message must be queued or taken, but nobody took it and {}",
             queue_text(after)
         )
     })
@@ -57,7 +58,7 @@ pub(super) fn newest_lost(threads: &Threads, states: &[Process], actions: &[Acti
 
 pub(super) fn wrong_output(_: &Threads, process: &Process) -> String {
     format!(
-        "Next returned the messages {:?}, but Receive took them in as {:?}",
+        "the consumers took the messages {:?}, but must take each at most once and in the order of arrival, {:?}",
         messages(process, Fate::Taken),
         messages(process, Fate::Held)
     )
@@ -70,7 +71,7 @@ pub(super) fn dropped_with_room(_: &Threads, states: &[Process], _: &[Action]) -
         .last()
         .map_or(String::new(), |message| {
             format!(
-                "message {message} was dropped while the queue held only {} of {} messages",
+                "message {message} was dropped while the queue held only {} of {} messages, but only a full queue may drop one",
                 channel.pending().len(),
                 channel.capacity()
             )
@@ -84,7 +85,7 @@ pub(super) fn changed_after_close(
 ) -> String {
     let (before, after) = last_step(states);
     format!(
-        "{}; after the next step of the {}, {}",
+        "{}, and must stay closed and accept nothing, but after the next step of the {}, {}",
         queue_text(before),
         actor(threads, actions),
         queue_text(after)
@@ -121,7 +122,7 @@ pub(super) fn wrong_loss_count(_: &Threads, states: &[Process], actions: &[Actio
     }
     let cause = outputs.into_iter().find_map(|output| match output {
         Output::Taken(_, Ok(taken)) => Some(format!(
-            "Next returned message {} and reported {} dropped since the previous one, expected {}",
+            "Next takes message {} and reports {} missed before it, but {} were dropped",
             taken.message,
             taken.missed,
             oracle::missed(&before.history.events)
@@ -141,11 +142,7 @@ pub(super) fn stuck(
         .zip(&threads.programs)
         .filter(|(thread, _)| is_stuck(*thread, process.core.call(*thread)));
     let stuck = stuck.map(|(thread, program)| {
-        format!(
-            "the {} ({})",
-            program.name,
-            thread_text(threads, process, thread)
-        )
+        format!("the {} ({})", program.name, thread_text(process, thread))
     });
     let cancelled = if process.core.channel().is_cancelled() {
         " after the cancellation"
@@ -153,7 +150,7 @@ pub(super) fn stuck(
         ""
     };
     format!(
-        "no progress for {}{cancelled}; {}",
+        "no progress ever for {}{cancelled}, while {}",
         joined(stuck, " and "),
         queue_text(process)
     )

@@ -16,13 +16,16 @@ use concord_broadcast::call::Reason;
 use concord_broadcast::shell::Signal;
 use concord_broadcast::{Broadcaster, Counts, Dequeued, Inbox, PubSub, Stop, TOPIC};
 use concord_checker::registry::Precompiled;
-use concord_search::model::Checkable;
+use concord_search::model::{Checkable, MarkKind};
 use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::narration::{self, QUEUE};
 use super::scenarios::TWO;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
+use crate::story;
+use crate::violation::joined;
 
 /// Returns the model `broadcast/inbox`.
 #[inline]
@@ -119,6 +122,24 @@ impl Reference {
 
 fn reason_of(task: usize) -> Reason {
     [Reason::Expired, Reason::Cancelled][task % 2]
+}
+
+fn answer_text(answer: &Answer) -> String {
+    match answer {
+        None => "nothing".to_owned(),
+        Some(Ok(taken)) => narration::taken_text(taken),
+        Some(Err(Stop::Ended)) => "the end".to_owned(),
+        Some(Err(Stop::Caller(reason))) => format!("the error `{reason}`"),
+    }
+}
+
+/// Returns the lane of the participant that takes an action.
+fn actor(action: Action) -> String {
+    match action {
+        Action::Receive | Action::Lose => "transport".to_owned(),
+        Action::TryTake | Action::BlockingTake | Action::Cancel => "caller".to_owned(),
+        Action::Poll(task) | Action::Drop(task) | Action::Signal(task) => format!("task {task}"),
+    }
 }
 
 type Handler<T> = Box<dyn Fn(T) + Send + Sync>;
@@ -244,11 +265,63 @@ impl Shell {
         None
     }
 
+    fn is_woken(&self, task: usize) -> bool {
+        self.tasks[task].woken.0.load(Ordering::Relaxed)
+    }
+
+    /// Like [`Shell::apply`], but reports the events of the action.
+    fn apply_told(&mut self, action: Action, keeps_futures: bool) -> Answer {
+        let asleep = Vec::from_iter((0..TASKS).filter(|task| !self.is_woken(*task)));
+        let before = self.broadcaster.inbox().counts();
+        let answer = self.apply(action, keeps_futures);
+        let after = self.broadcaster.inbox().counts();
+        let actor = actor(action);
+        match action {
+            Action::Receive => {
+                let mut kind = MarkKind::Message;
+                if after.rejected > before.rejected {
+                    story::outcome(&"but the cancelled queue rejects it");
+                    kind = MarkKind::Lost;
+                } else if after.dropped > before.dropped {
+                    story::outcome(&"and the full queue drops its oldest message");
+                }
+                story::at_once(
+                    kind,
+                    &actor,
+                    &QUEUE,
+                    &format_args!("message {}", self.messages),
+                );
+            }
+            Action::Lose => story::at_once(MarkKind::Lost, &actor, &QUEUE, &"a message"),
+            Action::Cancel => story::at_once(MarkKind::Message, &actor, &QUEUE, &"cancel"),
+            Action::Drop(_) | Action::Signal(_) => story::event(MarkKind::Local, &actor),
+            Action::TryTake | Action::BlockingTake | Action::Poll(_) => {
+                story::outcome(&format_args!("and gets {}", answer_text(&answer)));
+                story::at_once(MarkKind::Answer, &QUEUE, &actor, &answer_text(&answer));
+            }
+        }
+        for task in asleep.into_iter().filter(|task| self.is_woken(*task)) {
+            story::outcome(&format_args!("which wakes task {task}"));
+            story::at_once(
+                MarkKind::Message,
+                &QUEUE,
+                &format_args!("task {task}"),
+                &"wake up",
+            );
+        }
+        answer
+    }
+
     fn compare_queue(&self, reference: &Reference) -> Comparison {
         let inbox = self.broadcaster.inbox();
         let queue = Vec::from_iter(reference.queue.iter().map(|(message, _)| *message));
-        compare!("the length", inbox.len(), queue.len());
-        compare!("the counts", inbox.counts(), reference.counts);
+        compare!("the length of the queue", inbox.len(), queue.len());
+        compare!(
+            "the counts",
+            inbox.counts(),
+            reference.counts,
+            narration::counts_text
+        );
         inbox.inspect(|channel| {
             compare!(
                 "the queue",
@@ -267,19 +340,20 @@ impl Shell {
     /// Checks that no wake-up is lost. Waking more tasks than necessary is allowed.
     fn check_wake_ups(&self, reference: &Reference) -> Comparison {
         let waiting = (0..TASKS).filter(|task| reference.is_waiting[*task]);
-        let (woken, asleep): (Vec<_>, Vec<_>) =
-            waiting.partition(|task| self.tasks[*task].woken.0.load(Ordering::Relaxed));
+        let (woken, asleep): (Vec<_>, Vec<_>) = waiting.partition(|task| self.is_woken(*task));
         for task in asleep {
             let cause = if reference.is_cancelled {
-                "the inbox is cancelled"
+                "the queue is cancelled"
             } else if reference.reasons[task].is_some() {
                 "its signal is set"
             } else if woken.len() < reference.queue.len() {
-                "more messages are pending than tasks are woken"
+                "the queue holds a message that no woken task will take"
             } else {
                 continue;
             };
-            return Err(format!("task {task} is not woken, although {cause}"));
+            return Err(format!(
+                "task {task} still waits, but must be woken because {cause}"
+            ));
         }
         Ok(())
     }
@@ -306,7 +380,8 @@ impl Pair for Calls {
         "receive", "lose", "take", "poll", "drop", "signal", "cancel",
     ];
     const STEPS: u8 = 5;
-    const RESTRICTIONS: &[&str] = &["one thread makes all calls, so only tasks wait"];
+    const RESTRICTIONS: &[&str] =
+        &["a single thread makes all calls, so async tasks wait but no thread blocks"];
 
     fn new(setup: &str, keeps_futures: bool) -> Self {
         let past = match setup {
@@ -368,10 +443,16 @@ impl Pair for Calls {
         // With another queue than the reference's, `blocking_take` might never return.
         shell.compare_queue(&self.reference)?;
         self.past.push(action);
+        let answer = if story::is_told() {
+            shell.apply_told(action, self.keeps_futures)
+        } else {
+            shell.apply(action, self.keeps_futures)
+        };
         compare!(
             "the result of the call",
-            shell.apply(action, self.keeps_futures),
-            self.reference.apply(action)
+            answer,
+            self.reference.apply(action),
+            answer_text
         );
         shell.compare_queue(&self.reference)?;
         shell.check_wake_ups(&self.reference)
@@ -385,24 +466,49 @@ impl Pair for Calls {
 
     fn describe_setup(setup: &str) -> String {
         match setup {
-            "waiting" => "start with three waiting tasks",
-            "lossy" => "start with a full queue, and a loss before each message",
-            _ => "start with an empty queue",
+            "waiting" => "queue starts empty, and three tasks wait for a message",
+            "lossy" => "queue starts full, and one message was lost before each queued one",
+            _ => "queue starts empty",
         }
         .to_owned()
     }
 
     fn describe(action: &Action) -> String {
+        let text = match action {
+            Action::Receive => "brings a message",
+            Action::Lose => "reports a lost message",
+            Action::TryTake => "calls try_take",
+            Action::BlockingTake => "calls blocking_take",
+            Action::Poll(_) => "polls",
+            Action::Drop(_) => "stops waiting",
+            Action::Signal(_) => "gets the signal to give up",
+            Action::Cancel => "cancels the queue",
+        };
+        format!("{} {text}", actor(*action))
+    }
+
+    fn describe_step(&self, action: &Action) -> String {
+        let text = Self::describe(action);
         match action {
-            Action::Receive => "a message arrives".to_owned(),
-            Action::Lose => "the transport reports a lost message".to_owned(),
-            Action::TryTake => "a thread calls try_take".to_owned(),
-            Action::BlockingTake => "a thread calls blocking_take".to_owned(),
-            Action::Poll(task) => format!("task {task} polls"),
-            Action::Drop(task) => format!("task {task} gives up its future"),
-            Action::Signal(task) => format!("the signal of task {task} is set"),
-            Action::Cancel => "the inbox is cancelled".to_owned(),
+            Action::Drop(_) if self.keeps_futures => text + " but keeps its future",
+            Action::Drop(_) => text + " and drops its future",
+            _ => text,
         }
+    }
+
+    fn views(&self) -> Vec<(String, String)> {
+        let reference = &self.reference;
+        let messages = reference.queue.iter().map(|(message, _)| message);
+        let mut queue = format!("[{}]", joined(messages, ", "));
+        if reference.is_cancelled {
+            queue += ", cancelled";
+        }
+        let mut views = vec![(QUEUE.to_owned(), queue)];
+        for (task, is_waiting) in reference.is_waiting.into_iter().enumerate() {
+            let state = if is_waiting { "waiting" } else { "idle" };
+            views.push((format!("task {task}"), state.to_owned()));
+        }
+        views
     }
 
     fn displayed(&self) -> Value {

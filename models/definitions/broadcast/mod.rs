@@ -9,6 +9,7 @@ mod causes;
 mod history;
 #[cfg(feature = "all")]
 pub mod inbox;
+mod narration;
 mod oracle;
 mod properties;
 mod scenarios;
@@ -83,7 +84,7 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Broadcast>> {
             };
             check = check.parameter_fn(name, move |threads| workload(threads)[index], set);
         }
-        check.restriction("two threads share the messages")
+        check.restriction("the arriving messages are split between two sender threads")
     };
     Precompiled::new("broadcast/search", check, Vec::new())
 }

@@ -47,7 +47,7 @@ impl fmt::Display for Account {
         } = self;
         write!(
             f,
-            "{received} received, {returned} returned, {dropped} dropped, {rejected} rejected and the queue {pending:?}"
+            "{received} received, {returned} taken, {dropped} dropped, {rejected} rejected and the queue {pending:?}"
         )
     }
 }

@@ -17,8 +17,11 @@ use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::narration::{self, QUEUE};
 use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
+use crate::story;
+use crate::violation::joined;
 
 /// Returns the model `broadcast/steps`.
 #[inline]
@@ -236,11 +239,19 @@ impl Steps {
             Action::Cancel => Input::Cancel,
         };
         let mut outputs = Vec::new();
+        let before = story::is_told().then(|| self.core.clone());
         self.core.step(input, &mut outputs);
         if self.hides_losses
             && let [Output::Taken(_, Ok(taken))] = &mut outputs[..]
         {
             taken.missed = 0;
+        }
+        if let Some(before) = before {
+            let channels = [before.channel(), self.core.channel()];
+            narration::report(&format!("thread {call}"), QUEUE, channels, &outputs);
+            if before == self.core && outputs.is_empty() {
+                story::outcome(&"which has no effect");
+            }
         }
         (outputs, self.reference.step(call, action))
     }
@@ -382,7 +393,7 @@ impl Pair for Steps {
     fn step(&mut self, (call, action): Self::Action) -> Comparison {
         let (outputs, expected) = self.apply(call, action);
         compare!(
-            "the output of the step",
+            format!("the step of thread {call}"),
             outputs.as_slice(),
             expected.as_slice(),
             |outputs: &&[Output<u8>]| outputs_text(outputs)
@@ -396,7 +407,12 @@ impl Pair for Steps {
             VecDeque::from_iter(channel.pending().copied()),
             reference.queue
         );
-        compare!("the counts", channel.counts(), reference.counts);
+        compare!(
+            "the counts",
+            channel.counts(),
+            reference.counts,
+            narration::counts_text
+        );
         let flags = [reference.is_locked(), reference.cancelled, reference.closed];
         compare!(
             "the flags locked, cancelled and closed",
@@ -415,12 +431,12 @@ impl Pair for Steps {
         for (call, label) in (0..THREADS).zip(reference.threads) {
             let waits = matches!(label, Label::Idle | Label::Parked) || reference.is_blocked(label);
             compare!(
-                "whether the call exists and can advance",
+                format!("whether thread {call} is in a call, and whether it can go on"),
                 (core.call(call).is_some(), core.can_advance(call)),
                 (label != Label::Idle, !waits)
             );
             compare!(
-                "the ready cases",
+                format!("the ready cases of thread {call}"),
                 Vec::from_iter(core.choices(call).iter()),
                 reference.choices(label)
             );
@@ -431,24 +447,46 @@ impl Pair for Steps {
         self.compare_fused(THREADS)
     }
 
+    fn describe_setup(setup: &str) -> String {
+        match setup {
+            "overflowed" => "queue starts full, and has already dropped one message",
+            _ => "queue starts empty",
+        }
+        .to_owned()
+    }
+
     fn describe((call, action): &Self::Action) -> String {
         let text = match action {
-            Action::Receive | Action::Next | Action::Broadcast => &format!("calls {action:?}"),
+            Action::Receive => &format!("calls Receive with message {call}"),
+            Action::Next => "calls Next",
+            Action::Broadcast => "calls Broadcast",
             Action::Advance(None) => "takes its next step",
-            Action::Advance(Some(choice)) => &format!("takes its next step, choosing {choice:?}"),
-            Action::Signal => "is told to give up",
-            Action::Withdraw => "withdraws its call",
-            Action::Published => "has published",
-            Action::Cancel => "cancels",
+            Action::Advance(Some(choice)) => &format!("selects {}", narration::case_text(*choice)),
+            Action::Signal => "gets the signal to give up",
+            Action::Withdraw => "tries to abandon its call",
+            Action::Published => "learns that it has published",
+            Action::Cancel => "cancels the broadcaster",
         };
         format!("thread {call} {text}")
     }
 
+    fn describe_step(&self, &(thread, action): &Self::Action) -> String {
+        match (action, self.core.call(thread)) {
+            (Action::Advance(None), Some(call)) => {
+                format!("thread {thread} tries to {}", narration::intention(call))
+            }
+            _ => Self::describe(&(thread, action)),
+        }
+    }
+
+    fn views(&self) -> Vec<(String, String)> {
+        vec![narration::queue_view(self.core.channel())]
+    }
+
     fn displayed(&self) -> Value {
         let reference = &self.reference;
-        let threads = (0..THREADS)
-            .zip(reference.threads)
-            .map(|(call, label)| (call.to_string(), format!("{label:?}").into()));
+        let position = |call| narration::position(self.core.call(call));
+        let threads = (0..THREADS).map(|call| (call.to_string(), position(call).into()));
         readable::flagged(readable::parts([
             ("thread", readable::parts(threads)),
             ("queue", format!("{:?}", reference.queue).into()),
@@ -465,20 +503,11 @@ impl Pair for Steps {
 
 /// Returns the outputs of a step in words.
 fn outputs_text(outputs: &[Output<u8>]) -> String {
-    let text = |output: &Output<u8>| match output {
-        Output::Publish { message, .. } => format!("publishes {message}"),
-        Output::Full(_) => "finds the queue full".to_owned(),
-        Output::Removed(_, message) => format!("removes {message}"),
-        Output::Received(_, receipt) => format!("Receive returns {receipt:?}"),
-        Output::Taken(_, Ok(Dequeued { message, missed })) => {
-            format!("Next returns {message} and reports {missed} dropped")
-        }
-        Output::Taken(_, Err(stop)) => format!("Next fails: {stop}"),
-        Output::Broadcast(_, is_published) => format!("Broadcast returns {is_published}"),
-        Output::Parked(_) => "waits to be woken".to_owned(),
-        Output::Blocked(_) => "is blocked".to_owned(),
-        Output::Undecided(_) => "names no ready case".to_owned(),
-        Output::Aborted(abort) => format!("aborts: {abort}"),
-    };
-    format!("[{}]", Vec::from_iter(outputs.iter().map(text)).join("; "))
+    match outputs {
+        [] => "no output".to_owned(),
+        _ => format!(
+            "\"{}\"",
+            joined(outputs.iter().map(narration::output_text), ", ")
+        ),
+    }
 }

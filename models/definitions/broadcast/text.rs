@@ -1,15 +1,17 @@
 //! Implements `Checkable` for the threads: bounds, action kinds, and the display of steps and states.
 
-use concord_broadcast::call::{Choice, NextStep, ReceiveStep};
-use concord_broadcast::machine::{Broadcast, Call as InCall, CallId, StateLayout as _};
-use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
+use concord_broadcast::Stop;
+use concord_broadcast::machine::{CallId, StateLayout as _};
+use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Lane, Mark};
 use concord_search::readable;
 use serde_json::Value;
 
+use super::narration::{self, QUEUE};
 use super::oracle::{self, Fate};
 use super::properties;
 use super::scenarios::Call;
 use super::threads::{Action, End, Process, Threads};
+use crate::story;
 
 const KINDS: [&str; 10] = [
     "begin_receive",
@@ -84,36 +86,52 @@ impl Checkable for Threads {
     }
 
     fn describe(&self, action: &Action) -> String {
-        let name = self.programs[usize::from(action.thread())].name;
         let step = match action {
             Action::Begin(thread) => match self.programs[usize::from(*thread)].calls[0] {
                 Call::Receive(_) => "calls Receive",
                 Call::Next => "calls Next",
                 Call::Broadcast(_) => "calls Broadcast",
-                Call::Cancel => "cancels",
-                Call::Signal(_) => "gives up",
+                Call::Cancel => "cancels the broadcaster",
+                Call::Signal(other) => &format!("signals {} to give up", self.name(other)),
             },
-            Action::Receive(_, step, choice) => {
-                return format!("{name}: {}", receive(*step, *choice));
-            }
-            Action::Next(_, step, choice) => return format!("{name}: {}", next(*step, *choice)),
-            Action::Broadcast(_) => "goes on to publish",
+            Action::Receive(_, step, choice) => narration::receive_text(*step, *choice),
+            Action::Next(_, step, choice) => narration::next_text(*step, *choice),
+            Action::Broadcast(_) => "begins to publish",
             Action::Published(_) => "has published",
-            Action::Stuck(_) => "publishes for ever",
+            Action::Stuck(_) => "blocks forever while it publishes",
         };
-        format!("{name} {step}")
+        format!("{} {step}", self.name(action.thread()))
     }
 
-    fn mark(&self, action: &Action) -> Option<Mark> {
-        let program = &self.programs[usize::from(action.thread())];
-        Some(Mark::new(MarkKind::Local, program.name))
+    fn describe_step(&self, process: &Process, action: &Action) -> Option<String> {
+        let mut text = self.describe(action);
+        if let Action::Begin(thread) = *action
+            && let Some(message) = self.message(process, thread.into())
+        {
+            text += &format!(" with message {message}");
+        }
+        Some(story::step_text(self, process, *action, text))
+    }
+
+    /// A thread gets its lane with its first step, because most take none in a counterexample.
+    fn lanes(&self, _: &Process) -> Vec<Lane> {
+        let name = QUEUE.to_owned();
+        vec![Lane { name, runs: true }]
+    }
+
+    fn marks(&self, states: &[Process], actions: &[Action]) -> Vec<Vec<Mark>> {
+        story::marks(self, states, actions)
+    }
+
+    fn views(&self, process: &Process) -> Vec<(String, String)> {
+        vec![narration::queue_view(process.core.channel())]
     }
 
     fn displayed(&self, process: &Process) -> Value {
         let channel = process.core.channel();
         let threads = (0..)
             .zip(&self.programs)
-            .map(|(thread, program)| (program.name, thread_text(self, process, thread).into()));
+            .map(|(thread, program)| (program.name, thread_text(process, thread).into()));
         let messages = |fate| oracle::all(&process.history.events, fate).into();
         let parts = [
             (
@@ -127,7 +145,7 @@ impl Checkable for Threads {
                 "panic",
                 process.core.aborted().map(|abort| abort.to_string()).into(),
             ),
-            ("returned", messages(Fate::Taken)),
+            ("taken", messages(Fate::Taken)),
             ("dropped", messages(Fate::Dropped)),
             ("rejected", messages(Fate::Rejected)),
         ];
@@ -171,49 +189,13 @@ pub(super) fn queue_text(process: &Process) -> String {
 }
 
 /// Describes a thread's position: its call and the next step of that call.
-pub(super) fn thread_text(threads: &Threads, process: &Process, thread: CallId) -> String {
-    let text = match (
-        process.threads[thread as usize].end,
-        process.core.call(thread),
-    ) {
-        (Some(End::Done), _) => "done",
-        (Some(End::Stopped(stop)), _) => return format!("stopped with {stop:?}"),
-        (Some(End::Stuck), _) => "publishing forever",
-        (None, None) => "between calls",
-        (None, Some(InCall::Receive(receive))) => {
-            let message = threads.message(process, thread).unwrap_or_default();
-            return format!("Receive({message}) before {:?}", receive.at());
-        }
-        (None, Some(InCall::Next(next, _))) if next.is_parked() => "Next, parked",
-        (None, Some(InCall::Next(next, _))) => return format!("Next before {:?}", next.at()),
-        (None, Some(InCall::Broadcast(Broadcast::Ready(_)))) => "Broadcast before Publish",
-        (None, Some(InCall::Broadcast(Broadcast::Publishing))) => "publishing",
+pub(super) fn thread_text(process: &Process, thread: CallId) -> String {
+    let text = match process.threads[thread as usize].end {
+        Some(End::Done) => "done",
+        Some(End::Stopped(Stop::Ended)) => "has seen the end",
+        Some(End::Stopped(Stop::Caller(_))) => "has given up",
+        Some(End::Stuck) => "publishing forever",
+        None => return narration::position(process.core.call(thread)),
     };
     text.to_owned()
-}
-
-fn receive(step: ReceiveStep, choice: Option<Choice>) -> &'static str {
-    match (step, choice) {
-        (ReceiveStep::Lock, _) => "R1 lock",
-        (ReceiveStep::TestClosed, _) => "R2 test closed",
-        (ReceiveStep::Decide, Some(Choice::Reject)) => "R3 reject",
-        (ReceiveStep::Decide, Some(_)) => "R3 append",
-        (ReceiveStep::Decide, None) => "R3 full",
-        (ReceiveStep::Remove, _) => "R4 remove oldest",
-        (ReceiveStep::Append, _) => "R5 append",
-        (ReceiveStep::Unlock, _) => "R6 unlock",
-    }
-}
-
-fn next(step: NextStep, choice: Option<Choice>) -> &'static str {
-    match (step, choice) {
-        (NextStep::Choose, Some(Choice::Data)) => "N1 data",
-        (NextStep::Choose, Some(Choice::Caller)) => "N1 caller",
-        (NextStep::Choose, Some(_)) => "N1 parent",
-        (NextStep::Choose, None) => "N1 no case",
-        (NextStep::Parked, _) => "N1 wait",
-        (NextStep::Lock, _) => "N2 lock",
-        (NextStep::Close, _) => "N3 close",
-        (NextStep::Unlock, _) => "N4 unlock",
-    }
 }

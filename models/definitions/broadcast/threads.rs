@@ -9,13 +9,15 @@ use concord_broadcast::machine::{
     Broadcast, Call as InCall, CallId, Input, Output, StateLayout as _,
 };
 use concord_checker::processes::{Part, Parts, Processes};
-use concord_search::model::{Checkable as _, safety};
+use concord_search::model::{Checkable as _, MarkKind, safety};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
 use crate::rounds::Rounds;
+use crate::story;
 
 use super::history::History;
+use super::narration::{self, QUEUE};
 use super::scenarios::{Call, Returned};
 use super::state::State;
 use super::variants::drop_with_room;
@@ -117,6 +119,10 @@ pub enum Action {
 const SETUP: CallId = 0;
 
 impl Threads {
+    pub(super) fn name(&self, thread: u8) -> &'static str {
+        self.programs[usize::from(thread)].name
+    }
+
     /// Returns a thread's current or next call, unless the thread has ended.
     pub(super) fn call(&self, process: &Process, thread: u8) -> Option<Call> {
         let state = process.threads.get(usize::from(thread))?;
@@ -200,25 +206,27 @@ impl Threads {
     fn begin(&self, last: &State, process: &mut Process, thread: u8) -> Option<()> {
         let call = CallId::from(thread);
         match self.call(process, thread)? {
-            Call::Receive(message) => self.step(last, process, Input::Receive { call, message }),
+            Call::Receive(message) => {
+                self.step(last, process, thread, Input::Receive { call, message })
+            }
             Call::Broadcast(message) => {
-                self.step(last, process, Input::Broadcast { call, message });
+                self.step(last, process, thread, Input::Broadcast { call, message });
             }
             Call::Next => {
-                self.step(last, process, Input::Next { call });
+                self.step(last, process, thread, Input::Next { call });
                 if let Some(reason) = process.threads[usize::from(thread)].signal {
-                    self.step(last, process, Input::Signal { call, reason });
+                    self.step(last, process, thread, Input::Signal { call, reason });
                 }
             }
             Call::Cancel => {
-                self.step(last, process, Input::Cancel);
+                self.step(last, process, thread, Input::Cancel);
                 self.returned(process, thread, Returned::Done);
             }
             Call::Signal(other) => {
                 let reason = Reason::Cancelled;
                 process.threads[usize::from(other)].signal = Some(reason);
                 let call = CallId::from(other);
-                self.step(last, process, Input::Signal { call, reason });
+                self.step(last, process, thread, Input::Signal { call, reason });
                 self.returned(process, thread, Returned::Done);
             }
         }
@@ -243,11 +251,11 @@ impl Threads {
         if !is_possible || !last.can_advance(call) || !last.call(call).is_some_and(is_at) {
             return None;
         }
-        self.step(last, process, Input::Advance { call, choice });
+        self.step(last, process, thread, Input::Advance { call, choice });
         Some(())
     }
 
-    fn step(&self, last: &State, process: &mut Process, input: Input<u8>) {
+    fn step(&self, last: &State, process: &mut Process, thread: u8, input: Input<u8>) {
         let mut outputs = Vec::new();
         if self.drops_with_room
             && let Input::Advance { call, .. } = input
@@ -255,6 +263,10 @@ impl Threads {
             outputs.extend(drop_with_room(&mut process.core, call));
         }
         process.core.apply(input, &mut outputs);
+        if story::is_told() {
+            let channels = [last.channel(), process.core.channel()];
+            narration::report(self.name(thread), QUEUE, channels, &outputs);
+        }
         let mut history = std::mem::take(&mut process.history);
         let message = |call| self.message(process, call);
         history.note(last, &process.core, &outputs, message);
@@ -363,11 +375,12 @@ impl Model for Threads {
             Action::Published(thread) => {
                 is_publishing(next, thread)?;
                 let call = CallId::from(thread);
-                self.step(last, next, Input::Published { call, ok: true });
+                self.step(last, next, thread, Input::Published { call, ok: true });
             }
             Action::Stuck(thread) => {
                 is_publishing(next, thread)?;
                 next.threads[usize::from(thread)].end = Some(End::Stuck);
+                story::event(MarkKind::Fault, &self.name(thread));
             }
         }
         Some(process)

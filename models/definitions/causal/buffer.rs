@@ -5,12 +5,15 @@ use std::collections::BTreeSet;
 
 use concord_causal::{BufferError, CausalBuffer, Node, Stamped};
 use concord_checker::registry::Precompiled;
-use concord_search::model::Checkable;
+use concord_search::model::{Checkable, MarkKind};
 use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::text::id_text;
 use crate::lockstep::{self, Comparison, Pair, SeededBug, compare};
+use crate::story;
+use crate::violation::braced;
 
 /// Returns the model `causal/buffer`.
 pub fn model() -> Precompiled<impl Checkable> {
@@ -74,15 +77,27 @@ impl Member {
         match self.buffer.receive(sent[message].stamped.clone()) {
             Ok(payloads) => {
                 for payload in payloads {
-                    compare!("whether it is new", self.waiting.remove(&payload), true);
+                    compare!(
+                        format!("whether the delivered message {payload} is new"),
+                        self.waiting.remove(&payload),
+                        true
+                    );
                     let is_ready = sent[payload].past.is_subset(&self.delivered);
-                    compare!("whether its causes are delivered", is_ready, true);
+                    compare!(
+                        format!("whether message {payload} is delivered after its causes"),
+                        is_ready,
+                        true
+                    );
                     self.delivered.insert(payload);
                 }
             }
             Err(BufferError::Full(refused)) => {
+                story::outcome(&format_args!(
+                    "but its full buffer refuses message {}",
+                    refused.payload()
+                ));
                 compare!(
-                    "whether the buffer is full",
+                    "whether a refusal finds the buffer full",
                     self.waiting.len() > limit,
                     true
                 );
@@ -92,36 +107,60 @@ impl Member {
         }
         let is_ready = |it: &&usize| sent[**it].past.is_subset(&self.delivered);
         let ready = self.waiting.iter().find(is_ready);
-        compare!("a message that waits for no cause", ready, None::<&usize>);
         compare!(
-            "whether it is within its limit",
+            "a message that still waits although its causes are delivered",
+            ready,
+            None::<&usize>
+        );
+        compare!(
+            "whether the waiting messages are within the limit",
             self.waiting.len() <= limit,
             true
         );
         Ok(())
     }
 
-    fn check_reads(&self, sent: &[Sent]) -> Comparison {
+    fn check_reads(&self, name: &str, sent: &[Sent]) -> Comparison {
         let waiting = Messages::from_iter(self.buffer.waiting().map(|it| *it.payload()));
-        compare!("the waiting messages", waiting, self.waiting);
+        compare!(
+            format!("the waiting messages of {name}"),
+            waiting,
+            self.waiting
+        );
         let mut clock = [0; NAMES.len()];
         for (message, Sent { stamped, .. }) in sent.iter().enumerate() {
             let is_delivered = self.delivered.contains(&message);
-            compare!(self.buffer.has_delivered(stamped.id()), is_delivered);
+            let subject = || {
+                format!(
+                    "whether {name} has delivered message {message}, whose id is {}",
+                    id_text(stamped.id())
+                )
+            };
+            compare!(
+                subject(),
+                self.buffer.has_delivered(stamped.id()),
+                is_delivered
+            );
             clock[stamped.id().member.index()] += u64::from(is_delivered);
         }
-        compare!("the clock", self.buffer.clock().entries(), &clock[..]);
+        compare!(
+            format!("the clock of {name}"),
+            self.buffer.clock().entries(),
+            &clock[..]
+        );
         Ok(())
     }
 
     /// Each message of `peer` that this member lacks must lie in one gap, and each that it has in none.
-    fn check_gaps(&self, peer: &Self, sent: &[Sent]) -> Comparison {
+    fn check_gaps(&self, name: &str, peer: &Self, sent: &[Sent]) -> Comparison {
         let gaps = self.buffer.gaps(peer.buffer.heads());
         for (message, Sent { stamped, .. }) in sent.iter().enumerate() {
             let is_known = self.delivered.contains(&message) || self.waiting.contains(&message);
             if is_known || peer.delivered.contains(&message) {
                 let found = gaps.iter().filter(|gap| gap.contains(stamped.id())).count();
-                let subject = || format!("the number of gaps with message {message}");
+                let subject = || {
+                    format!("the number of times that {name} lists message {message} as missing")
+                };
                 compare!(subject(), found, usize::from(!is_known));
             }
         }
@@ -149,9 +188,9 @@ impl Pair for Group {
     const KINDS: &[&str] = &["send", "receive", "restart"];
     const STEPS: u8 = 4;
     const RESTRICTIONS: &[&str] = &[
-        "c only receives",
-        "only a restarts or loses its disk, and only once",
-        "the gaps of each member are checked against one peer",
+        "the node c receives messages, but sends none",
+        "only the node a restarts or loses its disk, and only once",
+        "the messages that a node lists as missing are compared with only one of its two peers",
     ];
 
     fn new(setup: &str, reuses_incarnation: bool) -> Self {
@@ -204,24 +243,52 @@ impl Pair for Group {
                     past: sender.delivered.clone(),
                 });
                 sender.delivered.insert(message);
+                if story::is_told() {
+                    let id = id_text(self.sent[message].stamped.id());
+                    story::outcome(&format_args!("whose id is {id}"));
+                    for receiver in NAMES {
+                        story::sent(
+                            &NAMES[member],
+                            &receiver,
+                            &format_args!("message {message}"),
+                        );
+                    }
+                }
             }
             Action::Receive { member, message } => {
+                let sender = NAMES[self.sent[message].stamped.id().member.index()];
+                story::arrow(
+                    MarkKind::Repeated,
+                    &sender,
+                    &NAMES[member],
+                    &format_args!("message {message}"),
+                );
                 self.members[member].receive(message, &self.sent, self.limit)?;
             }
             Action::Restart { has_disk } => {
                 self.has_restarted = true;
+                story::event(
+                    if has_disk {
+                        MarkKind::Stop
+                    } else {
+                        MarkKind::Crash
+                    },
+                    &NAMES[0],
+                );
+                story::event(MarkKind::Start, &NAMES[0]);
                 if has_disk {
                     self.members[0].buffer.restart(2);
                 } else {
                     let incarnation = if self.reuses_incarnation { 1 } else { 2 };
+                    story::outcome(&format_args!("and restarts as incarnation {incarnation}"));
                     self.members[0] = Member::new(0, incarnation, self.limit);
                 }
             }
         }
         for (index, member) in self.members.iter().enumerate() {
-            member.check_reads(&self.sent)?;
+            member.check_reads(NAMES[index], &self.sent)?;
             let previous = (index + NAMES.len() - 1) % NAMES.len();
-            member.check_gaps(&self.members[previous], &self.sent)?;
+            member.check_gaps(NAMES[index], &self.members[previous], &self.sent)?;
         }
         Ok(())
     }
@@ -230,15 +297,46 @@ impl Pair for Group {
         self.has_restarted && self.members.iter().any(|it| !it.waiting.is_empty())
     }
 
+    fn describe_setup(setup: &str) -> String {
+        let text = match setup {
+            DELIVERED => "b has delivered the messages 0 and 1 of a",
+            IN_FLIGHT => "a has sent the messages 0 and 2, and b has sent 1 after delivering 0",
+            _ => {
+                "a has sent the messages 0 and 2, b has sent 1 after delivering 0, and a buffer holds one message"
+            }
+        };
+        text.to_owned()
+    }
+
     fn describe(action: &Action) -> String {
         match *action {
             Action::Send { member } => format!("{} sends a message", NAMES[member]),
             Action::Receive { member, message } => {
                 format!("{} receives message {message}", NAMES[member])
             }
-            Action::Restart { has_disk: true } => "a restarts".to_owned(),
+            Action::Restart { has_disk: true } => "a restarts as incarnation 2".to_owned(),
             Action::Restart { has_disk: false } => "a loses its disk".to_owned(),
         }
+    }
+
+    fn describe_step(&self, action: &Action) -> String {
+        match *action {
+            Action::Send { member } => {
+                format!("{} sends message {}", NAMES[member], self.sent.len())
+            }
+            _ => Self::describe(action),
+        }
+    }
+
+    fn views(&self) -> Vec<(String, String)> {
+        let views = NAMES.into_iter().zip(&self.members).map(|(name, member)| {
+            let mut text = format!("delivered {}", braced(&member.delivered));
+            if !member.waiting.is_empty() {
+                text += &format!(", waiting {}", braced(&member.waiting));
+            }
+            (name.to_owned(), text)
+        });
+        views.collect()
     }
 
     fn displayed(&self) -> Value {

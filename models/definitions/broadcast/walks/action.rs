@@ -4,7 +4,10 @@ use std::fmt::{self, Display};
 
 use concord_broadcast::call::{Choice, Reason};
 use concord_broadcast::machine::CallId;
+use concord_search::readable::counted;
 use serde::{Deserialize, Serialize};
+
+use crate::broadcast::narration::case_text;
 
 /// The action kinds with their weights. Cancellation is permanent, so it must be rare.
 pub(super) const KINDS: &[(&str, u32)] = &[
@@ -64,13 +67,17 @@ impl Display for Action {
         write!(f, "thread {} ", self.thread)?;
         match self.step {
             Step::Advance(None) => write!(f, "takes a step"),
-            Step::Advance(Some(choice)) => write!(f, "selects {choice:?}"),
+            Step::Advance(Some(choice)) => write!(f, "selects {}", case_text(choice)),
             Step::Receive | Step::Next | Step::Broadcast => write!(f, "calls {:?}", self.step),
             Step::Published { ok: true } => write!(f, "has published"),
             Step::Published { ok: false } => write!(f, "fails to publish"),
             Step::Signal(reason) => write!(f, "gets the signal `{reason}`"),
             Step::Withdraw => write!(f, "tries to abandon its call"),
-            Step::Lose(count) => write!(f, "reports a loss of {count}"),
+            Step::Lose(count) => write!(
+                f,
+                "reports that the transport has lost {}",
+                counted(count.into(), "message")
+            ),
             Step::Cancel => write!(f, "cancels the broadcaster"),
         }
     }

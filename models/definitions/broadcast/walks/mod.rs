@@ -6,17 +6,20 @@ mod queue;
 mod view;
 
 use std::num::NonZeroU64;
+use std::slice;
 
 use concord_base::machine::Machine as _;
 use concord_broadcast::call::{Choice, Choices, NextStep, Reason, ReceiveStep};
 use concord_broadcast::machine::{Call, CallId, Input, Output, State};
 use concord_broadcast::{Receipt, Stop};
 use concord_checker::registry::Variant;
-use concord_search::model::{Mark, MarkKind};
 use serde_json::{Value, json};
 
+use super::narration::{self, case_text, counts_text, output_text, receipt_text};
 use super::variants::{DROPPED_WITH_ROOM, drop_with_room};
+use crate::story;
 use crate::view::{Broadcast, Events, Observable, Reader};
+use crate::violation::braced;
 use crate::world::walks::{self, Sample, Walked};
 use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World, require};
 use action::{Action, Step};
@@ -106,13 +109,16 @@ impl World for Process {
     fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
         let input = self.input(action);
         let mut outputs = Vec::new();
+        let before = story::is_told().then(|| self.core.clone());
         if self.drops_with_room
             && let Input::Advance { call, .. } = input
             && let Some(dropped) = drop_with_room(&mut self.core, call)
         {
+            self.report(action, before.as_ref(), slice::from_ref(&dropped));
             self.follow_output(action, dropped)?;
         }
         self.core.step(input, &mut outputs);
+        self.report(action, before.as_ref(), &outputs);
         self.follow_call(action)?;
         for output in outputs {
             if let Output::Taken(_, Ok(taken)) = output {
@@ -140,11 +146,19 @@ impl World for Process {
         state
     }
 
-    fn mark(action: &Action) -> Option<Mark> {
-        Some(Mark::new(
-            MarkKind::Local,
-            format!("thread {}", action.thread),
-        ))
+    fn describe(&self, action: &Action) -> Option<String> {
+        let text = match (action.step, self.core.call(action.thread)) {
+            (Step::Receive | Step::Broadcast, _) => {
+                return Some(format!("{action} with message {}", self.messages + 1));
+            }
+            (Step::Advance(choice), Some(call)) => match call {
+                Call::Receive(receive) => narration::receive_text(receive.at(), choice),
+                Call::Next(next, _) => narration::next_text(next.at(), choice),
+                Call::Broadcast(_) => "begins to publish",
+            },
+            _ => return None,
+        };
+        Some(format!("thread {} {text}", action.thread))
     }
 
     fn read(&self, nodes: &mut Reader<'_, Broadcast>) {
@@ -235,6 +249,22 @@ impl Walked for Process {
 }
 
 impl Process {
+    /// Reports the events of a step. The earlier state is kept only if the step is being described.
+    fn report(&self, action: Action, before: Option<&State<u32>>, outputs: &[Output<u32>]) {
+        let Some(before) = before else { return };
+        let thread = format!("thread {}", action.thread);
+        // The queue is the first node of the view, which names its lane.
+        narration::report(
+            &thread,
+            "a",
+            [before.channel(), self.core.channel()],
+            outputs,
+        );
+        if *before == self.core && outputs.is_empty() {
+            story::outcome(&"which has no effect");
+        }
+    }
+
     /// Records the caller's part of an action, and returns the input for the core.
     fn input(&mut self, Action { thread: call, step }: Action) -> Input<u32> {
         self.messages += u32::from(matches!(step, Step::Receive | Step::Broadcast));
@@ -340,12 +370,14 @@ impl Process {
                 require!(
                     MATCHES_QUEUE,
                     has_appended || self.is_cancelled && !has_dropped,
-                    "the new message {message} is discarded"
+                    "the new message {message} is discarded, but should be in the queue"
                 );
                 require!(
                     ACCOUNTING,
                     receipt == expected,
-                    "the receipt of message {message} is {receipt:?} instead of {expected:?}"
+                    "Receive reports message {message} as {}, but it was {}",
+                    receipt_text(receipt),
+                    receipt_text(expected)
                 );
                 self.queue.counts.received += 1;
                 self.queue.counts.rejected += u64::from(!has_appended);
@@ -375,7 +407,8 @@ impl Process {
                 require!(
                     PUBLISHES_ONCE,
                     call == Thread::Broadcast { message },
-                    "{call:?} publishes message {message}"
+                    "thread {} publishes message {message}, but has no such Broadcast pending",
+                    action.thread
                 );
                 Thread::Publishing
             }
@@ -387,10 +420,14 @@ impl Process {
                 );
                 Thread::Idle
             }
-            (output, call) => {
+            (output, _) => {
                 return Err(Violation::new(
                     &MATCHES_QUEUE,
-                    format_args!("{call:?} has the output {output:?}"),
+                    format_args!(
+                        "thread {} {}, which its call cannot do here",
+                        action.thread,
+                        output_text(&output)
+                    ),
                 ));
             }
         };
@@ -412,8 +449,9 @@ impl Process {
         require!(
             ACCOUNTING,
             channel.is_locked() || channel.counts() == *counts,
-            "the channel has {:?} instead of {counts:?}",
-            channel.counts()
+            "the queue counts {}, expected {}",
+            counts_text(&channel.counts()),
+            counts_text(counts)
         );
         require!(
             ORDERLY_SHUTDOWN,
@@ -423,7 +461,7 @@ impl Process {
         require!(
             ORDERLY_SHUTDOWN,
             channel.is_closed() || !self.was_closed,
-            "the queue is open again"
+            "the closed queue is open again"
         );
         self.was_closed = channel.is_closed();
         Ok(())
@@ -440,9 +478,9 @@ impl Process {
                     require!(
                         SELECTS_READY_CASE,
                         offered == ready,
-                        "thread {thread} can select {:?}, but {:?} are ready",
-                        Vec::from_iter(offered.iter()),
-                        Vec::from_iter(ready.iter())
+                        "thread {thread} can select {}, but {} are ready",
+                        braced(offered.iter().map(case_text)),
+                        braced(ready.iter().map(case_text))
                     );
                 }
                 Call::Next(next, _) => {
@@ -477,7 +515,7 @@ impl Process {
                 Thread::Next { .. } if self.ready_cases(thread).is_empty() => {}
                 _ => {
                     return Err(format!(
-                        "thread {thread} never returns: {}",
+                        "thread {thread} never returns, but stays {}",
                         self.position(thread)
                     ));
                 }
@@ -488,11 +526,6 @@ impl Process {
 
     /// Describes the next step of a thread.
     fn position(&self, thread: CallId) -> String {
-        match self.core.call(thread) {
-            None => "idle".to_owned(),
-            Some(Call::Receive(receive)) => format!("Receive at {:?}", receive.at()),
-            Some(Call::Next(next, _)) => format!("Next at {:?}", next.at()),
-            Some(Call::Broadcast(broadcast)) => format!("Broadcast at {broadcast:?}"),
-        }
+        narration::position(self.core.call(thread))
     }
 }

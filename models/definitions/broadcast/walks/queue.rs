@@ -52,7 +52,9 @@ impl Queue {
         require!(
             MATCHES_QUEUE,
             self.messages.len() == self.capacity,
-            "a message is dropped although the queue has room"
+            "message {dropped} was dropped while the queue held only {} of {} messages, but only a full queue may drop one",
+            self.messages.len(),
+            self.capacity
         );
         self.missed += 1;
         self.counts.dropped += 1;
@@ -63,7 +65,7 @@ impl Queue {
         &mut self,
         Dequeued { message, missed }: Dequeued<u32>,
     ) -> Result<(), Violation> {
-        self.remove(message, "returned")?;
+        self.remove(message, "taken")?;
         self.taken.push(message);
         let expected = mem::take(&mut self.missed);
         require!(

@@ -1,7 +1,9 @@
 //! Formats the states, messages and calls of the model for counterexamples.
 
 use bytes::Bytes;
-use concord_causal::replay::{Disk, Log, Message, Operation, Record, Request, Settings};
+use concord_causal::replay::{
+    Disk, Halt, Log, Message, Operation, Record, Request, Settings, State,
+};
 use concord_causal::{Clock, FramedRequest, Node, framed};
 use concord_search::readable;
 use serde_json::Value;
@@ -122,6 +124,31 @@ pub(super) fn disk(settings: &Settings, disk: &Disk) -> Value {
     ])
 }
 
+/// Describes a running node by its clock, its sets and those of its logs that are not empty.
+pub(super) fn view(machine: &State, disk: &Disk) -> String {
+    let mut text = format!(
+        "clock {}, sets {}",
+        clock(&disk.record.clock),
+        sets(&disk.record)
+    );
+    for (name, log) in [("send", &disk.send_log), ("receive", &disk.receive_log)] {
+        let records = log.iter().map(|(_, bytes)| {
+            let message = machine.settings().message_of(&bytes);
+            message.map_or_else(|_| "invalid".to_owned(), |it| id((it.sender, it.seq())))
+        });
+        let torn = (!log.tail().is_empty()).then(|| "torn".to_owned());
+        let records = Vec::from_iter(records.chain(torn));
+        if !records.is_empty() {
+            text += &format!(", {name} log {}", braced(records));
+        }
+    }
+    match machine.halted() {
+        Some(Halt::Died) => text + ", halted",
+        Some(Halt::Spins) => text + ", loops forever",
+        _ => text,
+    }
+}
+
 /// Describes two nodes whose sets differ, or whose clocks should be equal.
 pub(super) fn divergence([one, other]: [(usize, &Record); 2]) -> String {
     let [first, second] = [one, other].map(|(node, record)| {
@@ -138,7 +165,7 @@ pub(super) fn divergence([one, other]: [(usize, &Record); 2]) -> String {
 /// Describes a transfer by its messages, and a confirmation by its sequence number.
 pub(super) fn packet(settings: &Settings, packet: &Packet) -> String {
     match packet {
-        Packet::Stored { upto } => format!("stored to {upto}"),
+        Packet::Stored { upto } => format!("confirmation up to {upto}"),
         Packet::Transfer { wire, .. } => {
             joined(wire.records().iter().map(|it| record(settings, it)), ", ")
         }

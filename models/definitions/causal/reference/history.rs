@@ -204,7 +204,9 @@ impl History {
                                 self.broken,
                                 codec_round_trip,
                                 **said != message,
-                                "{said:?} was submitted, but is sent as {message:?}"
+                                "`{}` was submitted, but is sent with other contents, as `{}`",
+                                display::message(said),
+                                display::message(&message)
                             );
                         }
                         self.note_wire(id, record, settings);

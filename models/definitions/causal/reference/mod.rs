@@ -82,7 +82,7 @@ fn declared(cluster: Cluster) -> Check<Cluster> {
     );
     let check = Check::precompiled(cluster)
         .all_assume(short_logs.broken_by(&["one_way_links"]))
-        .restriction("received messages are applied at once");
+        .restriction("a running node applies messages in the step in which it receives them");
     check.parameter_fn(
         "crashes",
         |cluster| cluster.bounds.faults.crashes.into(),

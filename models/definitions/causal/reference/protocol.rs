@@ -420,8 +420,8 @@ impl Protocol for Causal {
         readable::parts([("delivered", readable::parts(delivered))])
     }
 
-    fn view(&self, disk: &Disk, _: Option<&State>) -> Option<String> {
-        Some(display::sets(&disk.record))
+    fn view(&self, disk: &Disk, machine: Option<&State>) -> Option<String> {
+        Some(display::view(machine?, disk))
     }
 
     fn message_text(&self, packet: &Packet) -> String {
@@ -434,8 +434,8 @@ impl Protocol for Causal {
 
     fn tick_text(&self, tick: &Tick) -> String {
         match tick {
-            Tick::Flush(peer) => format!("flush for {}", text::name(*peer)),
-            Tick::Apply => "apply".to_owned(),
+            Tick::Flush(peer) => format!("send the log to {}", text::name(*peer)),
+            Tick::Apply => "apply the receive log".to_owned(),
         }
     }
 

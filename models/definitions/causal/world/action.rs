@@ -4,11 +4,12 @@ use std::fmt::{self, Display};
 use std::sync::LazyLock;
 
 use concord_checker::cluster::letter;
-use concord_search::model::{Mark, MarkKind};
+use concord_search::readable::counted;
 use serde::{Deserialize, Serialize};
 
 use super::calls::{Element, Operation};
 use super::journal::{Damage, Tear};
+use crate::violation::joined;
 
 /// The action kinds of the walks, with their weights. The faults of a disk are enabled only while its host is down.
 pub(super) const KINDS: &[(&str, u32)] = &[
@@ -163,12 +164,17 @@ impl HostStep {
     }
 }
 
-pub(super) fn host_name(host: usize) -> String {
-    if host == CLONE {
-        "clone".to_owned()
-    } else {
-        letter(host as u8).to_string()
-    }
+/// The lane of the steps that need no running process, such as a backup.
+pub(super) const OPERATOR: &str = "operator";
+/// The lane of the faults of connections.
+pub(super) const NETWORK: &str = "network";
+
+/// Returns the name of a host, which is also that of its lane.
+pub(super) fn host_name(host: usize) -> impl Display {
+    fmt::from_fn(move |f| match host {
+        CLONE => f.write_str("clone"),
+        _ => letter(host as u8).fmt(f),
+    })
 }
 
 impl Action {
@@ -220,46 +226,23 @@ impl Action {
             },
         }
     }
-
-    pub(super) fn mark(self) -> Option<Mark> {
-        let message = |from, to, text| {
-            Mark::new(MarkKind::Message, host_name(to))
-                .from(host_name(from))
-                .saying(text)
-        };
-        let (kind, host) = match self {
-            Self::Select(_) | Self::Aim(_) => return None,
-            Self::Link(dialer, listener, LinkStep::Exchange | LinkStep::WeakExchange) => {
-                return Some(message(dialer, listener, "exchange"));
-            }
-            Self::Link(dialer, listener, LinkStep::DeliverRequest) => {
-                return Some(message(dialer, listener, "request"));
-            }
-            Self::Link(dialer, listener, LinkStep::DeliverReply | LinkStep::DeliverLateReply) => {
-                return Some(message(listener, dialer, "reply"));
-            }
-            Self::Host(host, HostStep::Start) => (MarkKind::Start, host),
-            Self::Host(host, HostStep::Crash) => (MarkKind::Crash, host),
-            Self::Host(host, _) | Self::Link(host, ..) => (MarkKind::Local, host),
-        };
-        Some(Mark::new(kind, host_name(host)).saying(self.kind()))
-    }
 }
 
 impl Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::Select(element) => write!(f, "the clients turn to {element}"),
-            Self::Aim(count) => write!(f, "the next disks fail after {count} operations"),
-            Self::Host(host, step) => write!(f, "{} {step}", host_name(host)),
+            Self::Select(element) => write!(f, "later calls concern {element}"),
+            Self::Aim(count) => write!(f, "later disk failures come after {}", operations(count)),
+            Self::Host(host, step) => step.describe(&host_name(host), f),
             Self::Link(dialer, listener, step) => {
                 let dialer = host_name(dialer);
                 let listener = host_name(listener);
+                let link = format_args!("the connection from {dialer} to {listener}");
                 match step {
                     LinkStep::Exchange => write!(f, "{dialer} exchanges updates with {listener}"),
                     LinkStep::WeakExchange => write!(
                         f,
-                        "{dialer} exchanges updates with {listener}, one piece per connection"
+                        "{dialer} exchanges updates with {listener} over connections that each break after one piece"
                     ),
                     LinkStep::Request => write!(f, "{dialer} sends a request to {listener}"),
                     LinkStep::DeliverRequest => {
@@ -271,58 +254,65 @@ impl Display for Action {
                     LinkStep::DeliverLateReply => {
                         write!(f, "{dialer} receives the reply of {listener} late")
                     }
-                    LinkStep::DeliverStray => {
-                        write!(f, "the stray update on {dialer}->{listener} arrives")
-                    }
+                    LinkStep::DeliverStray => write!(f, "an old packet of {link} arrives"),
                     LinkStep::Malformed => {
-                        write!(f, "malformed updates arrive on {dialer}->{listener}")
+                        write!(
+                            f,
+                            "{NETWORK} delivers malformed copies of the packet on {link}"
+                        )
                     }
-                    LinkStep::Duplicate => {
-                        write!(f, "the update on {dialer}->{listener} is duplicated")
-                    }
-                    LinkStep::Disconnect => write!(f, "the connection {dialer}->{listener} breaks"),
-                    LinkStep::Lose => write!(f, "the update on {dialer}->{listener} is lost"),
-                    LinkStep::Cut => write!(f, "{dialer} can no longer dial {listener}"),
-                    LinkStep::Heal => write!(f, "{dialer} can dial {listener} again"),
+                    LinkStep::Duplicate => write!(f, "{NETWORK} duplicates the packet on {link}"),
+                    LinkStep::Disconnect => write!(f, "{NETWORK} breaks {link}"),
+                    LinkStep::Lose => write!(f, "{NETWORK} breaks {link} and loses its packet"),
+                    LinkStep::Cut => write!(f, "{NETWORK} no longer lets {dialer} dial {listener}"),
+                    LinkStep::Heal => write!(f, "{NETWORK} lets {dialer} dial {listener} again"),
                 }
             }
         }
     }
 }
 
-impl Display for HostStep {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Call(operation) => return write!(f, "gets the call `{}`", operation.name()),
+fn operations(count: u8) -> String {
+    counted(count.into(), "operation")
+}
+
+impl HostStep {
+    fn describe(self, host: &dyn Display, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let failing = |count| format!("a disk that fails after {}", operations(count));
+        let entry = |age: usize| format!("entry {} from the end of its journal", age + 1);
+        let text = match self {
+            Self::Backup => return write!(f, "{OPERATOR} backs up the disk of {host}"),
+            Self::Clone => {
+                let clone = host_name(CLONE);
+                return write!(f, "{OPERATOR} copies {host} to a second host, {clone}");
+            }
+            Self::ScanCopies | Self::ScanAllCopies => {
+                return write!(
+                    f,
+                    "{OPERATOR} recovers torn and damaged copies of the files of {host}"
+                );
+            }
+            Self::Call(operation) => &format!("gets the call `{}`", operation.name()),
             Self::CallOn(operation, element) => {
-                return write!(f, "gets the call `{}` on {element}", operation.name());
+                &format!("gets the call `{}` on {element}", operation.name())
             }
             Self::InterruptCheckpointAfter(count) => {
-                return write!(
-                    f,
-                    "writes a checkpoint, and its disk fails after {count} operations"
-                );
+                &format!("writes a checkpoint on {}", failing(count))
             }
-            Self::InterruptStartAfter(count) => {
-                return write!(f, "starts, and its disk fails after {count} operations");
-            }
-            Self::FailAfter(count) => {
-                return write!(f, "has a disk that fails after {count} operations");
-            }
+            Self::InterruptStartAfter(count) => &format!("starts on {}", failing(count)),
+            Self::FailAfter(count) => &format!("has {}", failing(count)),
             Self::Tear(age, tear) => {
-                return write!(f, "loses power: {tear:?} at entry {} from the end", age + 1);
+                &format!("loses power, so that {} {}", entry(age), tear.text())
             }
             Self::Damage(age, damage) => {
-                return write!(
-                    f,
-                    "is damaged: {damage:?} at entry {} from the end",
-                    age + 1
-                );
+                &format!("is damaged, so that {} {}", entry(age), damage.text())
             }
             Self::InterruptCheckpoint => "writes a checkpoint on a failing disk",
             Self::FailOperation => "has a failing disk",
+            Self::LosePower(u8::MAX) => "loses power and all unsynced changes",
             Self::LosePower(mask) => {
-                return write!(f, "loses power, and the unsynced changes {mask:08b}");
+                let lost = joined((1..=8).filter(|nth| mask.rotate_left(*nth) & 1 == 1), ", ");
+                &format!("loses power and the unsynced changes {lost} of every 8")
             }
             Self::Expire => "discards the transfers of silent peers",
             Self::Close => "shuts down",
@@ -332,17 +322,15 @@ impl Display for HostStep {
             Self::FailEnvironment => "will fail to record its next write",
             Self::Start => "starts",
             Self::LoseCheckpoint => "loses its checkpoint",
-            Self::ScanCopies | Self::ScanAllCopies => {
-                "recovers torn and damaged copies of its files"
+            Self::Restart => "crashes and restarts for the call `send`",
+            Self::Fork => {
+                "crashes and restarts from its backup or an empty disk for the call `send`"
             }
-            Self::Restart => "restarts and gets the call `send`",
-            Self::Fork => "restarts from its backup or an empty disk, and gets the call `send`",
             Self::LoseDisk => "loses its disk",
-            Self::Backup => "is backed up",
             Self::Restore => "is restored from its backup",
-            Self::Clone => "is copied to a second host",
-            Self::AcceptLoss => "restarts, and ends its repair by accepting the loss",
+            Self::AcceptLoss => "restarts to end its repair by accepting the loss",
             Self::Die => "stays down forever",
-        })
+        };
+        write!(f, "{host} {text}")
     }
 }

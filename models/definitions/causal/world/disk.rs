@@ -28,13 +28,24 @@ pub(super) enum Fault {
 }
 
 /// A fault that strikes a whole file while the machine is off.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(super) enum Loss {
     Missing,
     Unreadable,
     Emptied,
     /// The checkpoint is the one before it, as after a partial restore.
     Outdated,
+}
+
+impl Loss {
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Self::Missing => "missing",
+            Self::Unreadable => "unreadable",
+            Self::Emptied => "empty",
+            Self::Outdated => "outdated",
+        }
+    }
 }
 
 /// The state of a process when it wrote a checkpoint.
@@ -143,6 +154,12 @@ impl Disk {
             states.push(self.copy());
         }
         states
+    }
+
+    /// Returns the synced contents of the files.
+    pub(super) fn synced(&self) -> Vec<Bytes> {
+        let contents = self.files.iter().map(|(_, file)| file.durable.clone());
+        contents.filter(|bytes| !bytes.is_empty()).collect()
     }
 
     pub(super) fn is_durable(&self) -> bool {
@@ -307,7 +324,7 @@ impl Disk {
             ", torn or damaged"
         };
         let entries = journal.map_or(0, Journal::len);
-        format!("checkpoint {checkpoint}, journal of {entries}{fault}")
+        format!("checkpoint {checkpoint}, journal of length {entries}{fault}")
     }
 
     /// Counts an operation, and fails if its fault is due.

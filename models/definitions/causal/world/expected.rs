@@ -9,7 +9,8 @@ use super::ledger::{Ledger, MAX_MEMBERS, Messages, ids_text, is_subset, last};
 use super::properties::{
     CAUSAL_DELIVERY, CLOCK_IS_DELIVERED, KEEPS_MISSING, MATCHES_OR_SET, TRACKS_PEERS,
 };
-use crate::causal::text::name;
+use crate::causal::text::{id_text, name};
+use crate::violation::{braced, joined};
 use crate::world::{Violation, require};
 
 /// A replica's report of its messages to a peer.
@@ -28,6 +29,20 @@ pub(super) struct Change {
     pub(super) report: Option<(Node, Report)>,
     pub(super) messages: Messages,
     pub(super) snapshot: Messages,
+}
+
+impl Change {
+    /// Describes the messages of the update, if it has any.
+    pub(super) fn contents(&self, ledger: &Ledger) -> Option<String> {
+        match (self.snapshot, self.messages) {
+            (0, 0) => None,
+            (0, messages) => Some(ledger.text(messages)),
+            (snapshot, messages) => Some(format!(
+                "a snapshot of {}",
+                ledger.text(snapshot | messages)
+            )),
+        }
+    }
 }
 
 /// The messages that a peer lacks by its report. After a fork, the core may overestimate them.
@@ -103,7 +118,7 @@ impl Expected {
         require!(
             CAUSAL_DELIVERY,
             is_subset(causes, delivered),
-            "a replica has delivered {}, but not their causes {}",
+            "the delivered messages are {}, but must include their causes {}",
             ledger.text(delivered),
             ledger.text(causes & !delivered)
         );
@@ -111,7 +126,7 @@ impl Expected {
         require!(
             CAUSAL_DELIVERY,
             delivered == self.delivered && ledger.matches(self.waiting, &waiting),
-            "{} are delivered and {} wait, expected {} and {}",
+            "{} are delivered and {} are waiting, expected {} delivered and {} waiting",
             ledger.text(delivered),
             ids_text(&waiting),
             ledger.text(self.delivered),
@@ -129,11 +144,18 @@ impl Expected {
                 && ledger.matches(ledger.heads(delivered), store.heads())
                 && store.heads().is_sorted()
                 && store.is_linear() == is_linear,
-            "{} are delivered, but the store has {:?}, heads {} and is_linear = {}",
+            "the delivered messages {} give the clock {:?} and the heads {} with {}, but the store has {:?} and {} with {}",
             ledger.text(delivered),
-            store.clock(),
+            &clock[..store.clock().entries().len()],
+            ledger.text(ledger.heads(delivered)),
+            if is_linear { "no fork" } else { "a fork" },
+            store.clock().entries(),
             ids_text(store.heads()),
-            store.is_linear()
+            if store.is_linear() {
+                "no fork"
+            } else {
+                "a fork"
+            }
         );
         self.check_sets(ledger, store)
     }
@@ -164,8 +186,14 @@ impl Expected {
                 require!(
                     MATCHES_OR_SET,
                     has_adds && set.contents(&pair) == Some(contents),
-                    "{element} must have the adds {} and the contents {contents:?}, but has {dots:?}",
-                    ledger.text(adds)
+                    "{element} has the adds {} and the contents {:?}, expected {} and {:?}",
+                    braced(
+                        dots.into_iter()
+                            .flat_map(|dots| dots.keys().copied().map(id_text))
+                    ),
+                    set.contents(&pair).and_then(Option::as_ref),
+                    ledger.text(adds),
+                    contents
                 );
             }
             let mails = present.iter().filter(|(_, contents)| contents.is_some());
@@ -215,7 +243,13 @@ impl Expected {
         require!(
             CAUSAL_DELIVERY,
             done == self.delivered && deliveries.len() == new.count_ones() as usize,
-            "{deliveries:?} is no causal order of {}",
+            "the deliveries [{}] are no causal order of {}",
+            joined(
+                deliveries
+                    .iter()
+                    .map(|it| format!("{}{}", name(it.sender), it.seq)),
+                ", "
+            ),
             ledger.text(new)
         );
         Ok(())
@@ -235,11 +269,15 @@ impl Expected {
             TRACKS_PEERS,
             ledger.matches(heads, store.heads_of(peer))
                 && store.is_behind(peer) == self.is_behind(peer),
-            "{} reported {}, but the store has {} and is_behind = {}",
+            "{} has reported the heads {}, but the store has {} for it, and finds itself {}",
             name(peer),
             ledger.text(heads),
             ids_text(store.heads_of(peer)),
-            store.is_behind(peer)
+            if store.is_behind(peer) {
+                "behind"
+            } else {
+                "up to date"
+            }
         );
         let own = self.delivered & ledger.by_member[settings.me.index()];
         let Missing { least, most } = self.missing(ledger, peer, own);
@@ -250,10 +288,11 @@ impl Expected {
             least != most
                 || (acked == u64::from((own & !least).count_ones())
                     && is_late != is_subset(least, log)),
-            "{} lacks {} of {}, but acked = {acked} and is_late = {is_late}",
+            "{} lacks {} of {}, but the store counts {acked} as confirmed, and {} a snapshot for it",
             name(peer),
             ledger.text(least),
-            ledger.text(own)
+            ledger.text(own),
+            if is_late { "plans" } else { "does not plan" }
         );
         Ok(())
     }
@@ -276,11 +315,11 @@ impl Expected {
             require!(
                 KEEPS_MISSING,
                 least != most || trim.late.contains(&peer) == became_late,
-                "{} lacks {} and the log keeps {}, but the late peers are {:?}",
+                "{} lacks {} and the log keeps {}, but the peers that are said to need a snapshot are {}",
                 name(peer),
                 ledger.text(least),
                 ledger.text(trim.after),
-                trim.late
+                braced(trim.late.iter().copied().map(name))
             );
         }
         // The latest message of each incarnation is exempt from the maximum.

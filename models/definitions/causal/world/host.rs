@@ -122,7 +122,7 @@ impl Host {
             require!(
                 BOUNDED_FILES,
                 found.is_clean,
-                "the start after a shutdown must replace the files"
+                "the shutdown leaves files that the next start would have to replace"
             );
         }
         Ok(())
@@ -278,7 +278,9 @@ fn check_floor_without_checkpoint(ledger: &Ledger, process: &Process) -> Result<
     require!(
         DETECTS_DAMAGE,
         former.starts_with(found.entries()),
-        "the floor is {found:?}, expected {former:?}"
+        "a repair after a lost checkpoint would end at the clock {:?}, expected {:?}",
+        found.entries(),
+        &former[..settings.group.names().len()]
     );
     Ok(())
 }

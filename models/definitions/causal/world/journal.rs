@@ -50,6 +50,18 @@ impl Tear {
         Self::FirstSectorLost,
         Self::LastSectorLost,
     ];
+
+    /// Returns the effect on the entry, as the predicate of a sentence.
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Self::Unwritten => "is never written",
+            Self::CutInHeader => "ends within its header",
+            Self::CutInBody => "ends within its body",
+            Self::CutAfterBody => "lacks its end mark",
+            Self::FirstSectorLost => "loses its first sector",
+            Self::LastSectorLost => "loses its last sector",
+        }
+    }
 }
 
 impl Damage {
@@ -62,6 +74,19 @@ impl Damage {
         Self::WrongJournal,
         Self::Undecodable,
     ];
+
+    /// Returns the effect on the entry, as the predicate of a sentence.
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Self::FlippedHeader => "has a flipped bit in its header",
+            Self::FlippedBody => "has a flipped bit in its body",
+            Self::ZeroedSector => "has a zeroed sector",
+            Self::Truncated => "is cut off with all later ones",
+            Self::WrongOffset => "names another offset",
+            Self::WrongJournal => "names another journal",
+            Self::Undecodable => "has valid checksums but holds no update",
+        }
+    }
 
     /// Returns whether the damaged entry has valid checksums. The oracle handles such damage only by itself.
     pub(super) fn is_well_formed(self) -> bool {
@@ -300,7 +325,7 @@ impl Journal {
         require!(
             NO_LOSS,
             contents.bodies == bodies,
-            "recovery applied the bytes {:?}, expected {bodies:?}",
+            "recovery applies the journal entries at the bytes {:?}, but the intact ones are at {bodies:?}",
             contents.bodies
         );
         Ok(changes)
@@ -418,7 +443,10 @@ impl Journal {
                 // A flipped bit can zero a length, which may be the entry's whole share of a sector.
                 let may_look_torn = may_look_torn || file[gap.bytes.start..].starts_with(&[0; 8]);
                 let is_right = may_look_torn && gap.bytes.start >= durable;
-                let text = format_args!("the damaged bytes {:?} count as torn", gap.bytes);
+                let text = format_args!(
+                    "recovery takes the damaged bytes {:?} of the journal for a torn write",
+                    gap.bytes
+                );
                 require!(DETECTS_DAMAGE, is_right, "{text}");
                 // No protocol may drop confirmed messages unnoticed, so this also holds without the comparisons.
                 require!(NO_LOSS, is_right, "{text}");
@@ -426,7 +454,7 @@ impl Journal {
                 require!(
                     DETECTS_DAMAGE,
                     !self.damages.is_empty(),
-                    "the torn bytes {:?} count as damaged",
+                    "recovery takes the torn write at the bytes {:?} of the journal for damage",
                     gap.bytes
                 );
             }

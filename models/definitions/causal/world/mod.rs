@@ -26,7 +26,6 @@ mod walks;
 use concord_causal::Node;
 use concord_causal::process::Parameters;
 use concord_checker::registry::Variant;
-use concord_search::model::Mark;
 use serde_json::Value;
 
 use crate::shared::Shared;
@@ -41,6 +40,7 @@ pub use presets::{observed, presets};
 use process::Process;
 use properties::{CAUSAL_DELIVERY, EVENTUAL_DELIVERY, LOG_DRAINS, STAMP_UNIQUE};
 use search::Menu;
+use transition::CHECKPOINT_OPERATIONS;
 pub use walks::{model, observed_walks};
 
 const FIFO_DELIVERY: Variant = Variant::mutant(
@@ -88,10 +88,10 @@ impl World for Cluster {
     ];
     const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
     const RESTRICTIONS: &'static [&'static str] = &[
-        "a lost journal or clock file, an outdated checkpoint and a failed read are tried on a copy, as its only damage",
-        "a damaged node starts before it fetches from its peers",
-        "a damaged entry with valid checksums is the only fault of its disk",
-        "at most one member runs twice",
+        "a lost journal or clock file, an outdated checkpoint and a failed read are each tried alone, on a copy of a disk that only recovers",
+        "a node with a damaged disk starts first, and only then fetches the lost messages from its peers",
+        "a disk with a damaged journal entry whose checksums are still valid has no other fault",
+        "at most one node is copied to a second host, where it runs under the same name",
     ];
 
     fn kind(action: &Action) -> &'static str {
@@ -121,11 +121,7 @@ impl World for Cluster {
             }
             Action::Host(host, step) => self.host_step(host, step, witnessed),
             Action::Link(dialer, listener, step) => {
-                let index = self
-                    .links
-                    .iter()
-                    .position(|link| (link.dialer, link.listener) == (dialer, listener));
-                self.link_step(index.expect("the link exists"), step, witnessed)
+                self.link_step(self.link_index(dialer, listener), step, witnessed)
             }
         }
     }
@@ -135,17 +131,17 @@ impl World for Cluster {
             .as_ref()
             .expect("the first member is a replica");
         let setup = format!("backlog of {} bytes", first.parameters.backlog);
-        let mut fields = vec![
-            ("setup".to_owned(), setup.into()),
-            ("element".to_owned(), self.element.to_string().into()),
-        ];
+        let mut fields = vec![("setup".to_owned(), setup.into())];
         for (number, host) in self.each_host() {
-            fields.push((host_name(number), host.displayed(&self.ledger)));
+            fields.push((host_name(number).to_string(), host.displayed(&self.ledger)));
         }
         for link in &self.links {
             let name = format!("{}->{}", host_name(link.dialer), host_name(link.listener));
             if let Some(packet) = &link.stray {
-                fields.push((format!("stray on {name}"), packet.text(&self.ledger).into()));
+                fields.push((
+                    format!("old packet on {name}"),
+                    packet.text(&self.ledger).into(),
+                ));
             }
             if let Some(packet) = &link.in_flight {
                 fields.push((name, packet.text(&self.ledger).into()));
@@ -156,8 +152,28 @@ impl World for Cluster {
         concord_search::readable::parts(fields)
     }
 
-    fn mark(action: &Action) -> Option<Mark> {
-        action.mark()
+    fn describe(&self, action: &Action) -> Option<String> {
+        let at = |host, step| Some(Action::Host(host, step).to_string());
+        match *action {
+            Action::Host(host, HostStep::Call(operation)) => {
+                at(host, HostStep::CallOn(operation, self.element))
+            }
+            Action::Host(host, HostStep::FailOperation) => at(host, HostStep::FailAfter(self.aim)),
+            Action::Host(host, HostStep::InterruptCheckpoint) => at(
+                host,
+                HostStep::InterruptCheckpointAfter(self.aim % CHECKPOINT_OPERATIONS),
+            ),
+            Action::Link(dialer, listener, LinkStep::DeliverStray) => {
+                let link = &self.links[self.link_index(dialer, listener)];
+                let packet = link.stray.as_ref()?;
+                let [from, to] = [link.sender(packet), link.receiver(packet)].map(host_name);
+                Some(format!(
+                    "{to} receives an old {} of {from}",
+                    packet.kind.name()
+                ))
+            }
+            _ => None,
+        }
     }
 
     fn read(&self, nodes: &mut Reader<'_, Causal>) {
@@ -215,6 +231,12 @@ impl Cluster {
         }
     }
 
+    fn link_index(&self, dialer: usize, listener: usize) -> usize {
+        let mut links = self.links.iter();
+        let index = links.position(|link| (link.dialer, link.listener) == (dialer, listener));
+        index.expect("the link exists")
+    }
+
     fn each_host(&self) -> impl Iterator<Item = (usize, &Host)> {
         self.hosts
             .iter()
@@ -242,7 +264,7 @@ impl Cluster {
                 || one.sets() != other.sets()
             {
                 return Err(format!(
-                    "{} at {} never settles with {} at {}",
+                    "{} with the latest messages {} and {} with {} are connected, but never come to rest with equal messages and elements",
                     host_name(link.dialer),
                     ids_text(one.heads()),
                     host_name(link.listener),
@@ -269,7 +291,7 @@ impl Cluster {
             let log = process.as_ref().map_or(0, |process| process.log);
             if log != 0 && settings.group.peers(settings.me).all(is_reached) {
                 return Err(format!(
-                    "{} still keeps {}",
+                    "{} keeps {} in its log forever, although it is connected to every peer",
                     host_name(number),
                     self.ledger.text(log)
                 ));

@@ -1,16 +1,20 @@
 //! The connections between hosts, and the packets on them.
 
 use std::hash::{Hash, Hasher};
+use std::ptr;
 
 use bytes::Bytes;
 use concord_causal::replica::transfer::{self, Connection, MAX_WINDOW, Pace};
 use concord_causal::{Node, framed};
+use concord_search::model::MarkKind;
 
+use super::action::host_name;
 use super::expected::Change;
 use super::ledger::Ledger;
 use super::properties::{BOUNDED_TRANSFERS, CODEC_ROUND_TRIP};
 use super::raw::piece_len;
 use crate::shared::Shared;
+use crate::story;
 use crate::world::{Violation, require};
 
 const FRAGMENT_BYTES: usize = 500;
@@ -20,6 +24,15 @@ pub(super) enum Kind {
     Request,
     Reply,
     IncompleteReply,
+}
+
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Request => "request",
+            Self::Reply | Self::IncompleteReply => "reply",
+        }
+    }
 }
 
 /// A packet with its encoding, and the meaning of its update.
@@ -72,11 +85,17 @@ impl Packet {
         self.change.report.expect("every packet has a report").0
     }
 
+    /// Describes the messages that the packet carries, if it has any.
+    fn contents(&self, ledger: &Ledger) -> Option<String> {
+        let piece = || "a piece of a transfer".to_owned();
+        let contents = self.change.contents(ledger);
+        contents.or_else(|| self.sent.has_piece().then(piece))
+    }
+
     pub(super) fn text(&self, ledger: &Ledger) -> String {
-        match self.change.snapshot {
-            0 if self.sent.has_piece() => format!("{:?} with a piece", self.kind),
-            0 => format!("{:?} with {}", self.kind, ledger.text(self.change.messages)),
-            all => format!("{:?} with a snapshot of {}", self.kind, ledger.text(all)),
+        match self.contents(ledger) {
+            Some(contents) => format!("{} with {contents}", self.kind.name()),
+            None => self.kind.name().to_owned(),
         }
     }
 }
@@ -116,6 +135,50 @@ impl Link {
         }
     }
 
+    /// Returns the host from which a packet travels. Unlike [`Packet::sender`], this tells a clone from its original.
+    pub(super) fn sender(&self, packet: &Packet) -> usize {
+        self.dialer + self.listener - self.receiver(packet)
+    }
+
+    /// Returns whether the stray packet is a duplicate of the one in flight, and not just equal to it.
+    fn is_duplicated(&self) -> bool {
+        let packets = self.in_flight.as_deref().zip(self.stray.as_deref());
+        packets.is_some_and(|(one, other)| ptr::eq(one, other))
+    }
+
+    /// Reports that the packet in flight, if there is one, has just been sent.
+    pub(super) fn report_sent(&self, ledger: &Ledger) {
+        if let Some(packet) = self.in_flight.as_ref().filter(|_| story::is_told()) {
+            let [from, to] = [self.sender(packet), self.receiver(packet)].map(host_name);
+            story::sent(&from, &to, &packet.text(ledger));
+        }
+    }
+
+    /// Reports that one of the link's packets is about to arrive.
+    pub(super) fn report_arrival(&self, ledger: &Ledger, packet: &Packet) {
+        if !story::is_told() {
+            return;
+        }
+        let kind = if self.is_duplicated() {
+            MarkKind::Repeated
+        } else {
+            MarkKind::Message
+        };
+        let [from, to] = [self.sender(packet), self.receiver(packet)].map(host_name);
+        story::arrow(kind, &from, &to, &packet.text(ledger));
+        if let Some(contents) = packet.contents(ledger) {
+            story::outcome(&format_args!("which carries {contents}"));
+        }
+    }
+
+    /// Reports that one of the link's packets is about to be lost, unless its duplicate can still arrive.
+    pub(super) fn report_loss(&self, ledger: &Ledger, packet: Option<&Packet>) {
+        if let Some(packet) = packet.filter(|_| story::is_told() && !self.is_duplicated()) {
+            let [from, to] = [self.sender(packet), self.receiver(packet)].map(host_name);
+            story::arrow(MarkKind::Lost, &from, &to, &packet.text(ledger));
+        }
+    }
+
     /// Records that a packet has arrived, and checks the rules of the window (spec 6.12).
     pub(super) fn record_arrival(
         &mut self,
@@ -146,8 +209,14 @@ impl Link {
         require!(
             BOUNDED_TRANSFERS,
             connection.window() == expected.clamp(min_window, MAX_WINDOW),
-            "a {pace:?} round trip with {carried} bytes changes the window from {window} to {}",
-            connection.window()
+            "a {} round trip with {carried} bytes changes the window from {window} to {}, expected {}",
+            if matches!(pace, Pace::Slow) {
+                "slow"
+            } else {
+                "fast"
+            },
+            connection.window(),
+            expected.clamp(min_window, MAX_WINDOW)
         );
         Ok(())
     }

@@ -26,7 +26,7 @@ const B: usize = 1;
 const C: usize = 2;
 const D: usize = 3;
 
-const CONNECTED: &str = "the nodes have started and are connected";
+const CONNECTED: &str = "the search begins when the nodes have started and are connected";
 const ONLY_A: &str = "only the node a has faults, and the network has none";
 
 /// Returns the presets with their summaries, the quickest first.
@@ -69,7 +69,10 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Causal>> {
     let is_single = |_: &Cluster, action: &Action| !matches!(action, Host(_, Fork));
     Preset::new("causal/search", "", bounds)
         .after(CONNECTED, connect)
-        .only("a restore and the next call are separate steps", is_single)
+        .only(
+            "restoring a backup and making the next call are separate steps",
+            is_single,
+        )
         .observed()
 }
 
@@ -112,7 +115,7 @@ fn conflicts() -> Preset {
         &[("operations", 9), ("calls", 2), ("atomic_exchanges", 1), ("preemptions", 0)],
     )
     .full(&[("calls", 3)])
-    .after("both nodes have one mail", share_one_message)
+    .after("the search begins when both nodes have delivered one message", share_one_message)
     .reaches("concurrent_delivered", &[MATCHES_OR_SET, CODEC_ROUND_TRIP])
 }
 
@@ -143,7 +146,7 @@ fn queues() -> Preset {
         &[("replicas", 4), ("crashes", 1), ("data_losses", 1), ("window_bytes", 16_384), ("atomic_exchanges", 1), ("preemptions", 1)],
     )
     .full(&[("preemptions", 2)])
-    .after("37 messages of a and b are reaching c before their cause", |script| {
+    .after("the search begins when 37 messages of a and b are reaching c before the message that they depend on", |script| {
         share_one_message(script);
         play(script, &[write(D), Link(D, B, Exchange)]);
         play(script, &[write(B); 34]);
@@ -162,7 +165,7 @@ fn logs() -> Preset {
         &[("replicas", 3), ("calls", 1), ("preemptions", 1)],
     )
     .full(&[("events", 1)])
-    .after("c has two messages of a, and the first one is on its way to b", |script| {
+    .after("the search begins when c has two messages of a, and the first one is on its way to b", |script| {
         connect(script);
         play(script, &[write(A), Link(A, B, Request), write(A), Link(A, C, Exchange)]);
     })
@@ -185,7 +188,7 @@ fn backlogs() -> Preset {
     )
     .full(&[("calls", 4)])
     .after(
-        "all nodes have one mail, and b has replaced it twice",
+        "the search begins when all nodes have one mail, and b has since replaced it twice",
         |script| {
             share_one_message(script);
             play(script, &[write(B), write(B)]);
@@ -211,7 +214,10 @@ fn backups() -> Preset {
         ],
     )
     .full(&[("writers", 2), ("operations", 2)])
-    .after("both nodes have one mail", share_one_message)
+    .after(
+        "the search begins when both nodes have delivered one message",
+        share_one_message,
+    )
     .only(ONLY_A, spares_others)
     .reaches("fork_merged", &[STAMP_UNIQUE])
     .variant(
@@ -227,7 +233,7 @@ fn restarts() -> Preset {
         &[("replicas", 3), ("calls", 1), ("restarts", 2), ("restores", 1), ("atomic_exchanges", 1), ("preemptions", 0)],
     )
     .full(&[("preemptions", 1)])
-    .after("all nodes have one mail, which a has backed up", |script| {
+    .after("the search begins when all nodes have delivered one message, and a has a backup with it", |script| {
         share_one_message(script);
         play(script, &[Host(A, Backup)]);
     })
@@ -249,7 +255,10 @@ fn lost_disks() -> Preset {
         ],
     )
     .full(&[("writers", 2), ("calls", 2)])
-    .after("all nodes have one mail", share_one_message)
+    .after(
+        "the search begins when all nodes have delivered one message",
+        share_one_message,
+    )
     .reaches("snapshot_transferred", &[EVENTUAL_DELIVERY])
 }
 
@@ -267,7 +276,7 @@ fn forks() -> Preset {
     )
     .full(&[("calls", 2), ("crashes", 1)])
     .after(
-        "a has written on a restored disk, and only b has its other branch",
+        "the search begins when node a has written after a restore from its backup, and only b has the messages that the restore lost",
         |script| {
             share_one_message(script);
             play(
@@ -298,11 +307,14 @@ fn clones() -> Preset {
         ],
     )
     .full(&[("calls", 3), ("crashes", 1)])
-    .after("a copy of a has started", |script| {
-        share_one_message(script);
-        play(script, &[Host(A, HostStep::Clone)]);
-        script.settle();
-    })
+    .after(
+        "the search begins when a second host runs a copy of node a",
+        |script| {
+            share_one_message(script);
+            play(script, &[Host(A, HostStep::Clone)]);
+            script.settle();
+        },
+    )
     .reaches("concurrent_delivered", &[STAMP_UNIQUE])
 }
 
@@ -313,7 +325,7 @@ fn transfers() -> Preset {
         &[("events", 2), ("window_bytes", 64), ("preemptions", 1)],
     )
     .full(&[("events", 3)])
-    .after("b lacks two messages of a", |script| {
+    .after("the search begins when b lacks two messages of a", |script| {
         connect(script);
         play(script, &[write(A), write(A)]);
     })
@@ -330,7 +342,7 @@ fn snapshots() -> Preset {
         &[("events", 2), ("window_bytes", 40), ("preemptions", 1)],
     )
     .full(&[("events", 3)])
-    .after("b has lost its disk, and a no longer keeps its message", |script| {
+    .after("the search begins when b has lost its disk, and the message that it lacks has left the log of a", |script| {
         share_one_message(script);
         play(script, &[Host(B, Crash), Host(B, LoseDisk), Host(B, Start)]);
     })
@@ -346,7 +358,7 @@ fn starts() -> Preset {
         &[("store_errors", 2), ("power_failures", 1), ("atomic_exchanges", 1), ("preemptions", 0)],
     )
     .full(&[("store_errors", 3)])
-    .only("only the starts of a have faults", |cluster, action| is_call(action) || (is_at(A, action) && cluster.process(A).is_none()))
+    .only("only the node a has faults, and only while it is down or starting", |cluster, action| is_call(action) || (is_at(A, action) && cluster.process(A).is_none()))
     .reaches("checkpoint_interrupted", &[NO_LOSS])
 }
 
@@ -357,7 +369,7 @@ fn checkpoints() -> Preset {
         &[("calls", 1), ("store_errors", 2), ("power_failures", 1), ("atomic_exchanges", 1), ("preemptions", 0)],
     )
     .full(&[("closes", 1)])
-    .after("both nodes have one mail", share_one_message)
+    .after("the search begins when both nodes have delivered one message", share_one_message)
     .only(ONLY_A, spares_others)
     .reaches("checkpoint_interrupted", &[NO_LOSS])
     .reaches("torn_write", &[DETECTS_DAMAGE])
@@ -370,7 +382,7 @@ fn damage() -> Preset {
         &[("faults", 2), ("window_bytes", 128), ("atomic_exchanges", 1), ("preemptions", 0)],
     )
     .full(&[("faults", 3)])
-    .after("a has crashed with messages in its checkpoint and in its journal", fill_files_and_crash)
+    .after("the search begins when node a has crashed with messages in its checkpoint and in its journal", fill_files_and_crash)
     .only(ONLY_A, spares_others)
     .reaches("entry_salvaged", &[DETECTS_DAMAGE, NO_LOSS])
     .reaches("repaired", &[DETECTS_DAMAGE])
@@ -388,16 +400,19 @@ fn repairs() -> Preset {
         ],
     )
     .full(&[("preemptions", 1)])
-    .after("a has started from a damaged journal", |script| {
-        fill_files_and_crash(script);
-        play(
-            script,
-            &[
-                Host(A, HostStep::Damage(2, Damage::FlippedBody)),
-                Host(A, Start),
-            ],
-        );
-    })
+    .after(
+        "the search begins when node a has started from a damaged journal",
+        |script| {
+            fill_files_and_crash(script);
+            play(
+                script,
+                &[
+                    Host(A, HostStep::Damage(2, Damage::FlippedBody)),
+                    Host(A, Start),
+                ],
+            );
+        },
+    )
     .only(ONLY_A, spares_others)
     .reaches("repaired", &[DETECTS_DAMAGE, NO_LOSS])
 }
@@ -414,7 +429,10 @@ fn faults() -> Preset {
         ],
     )
     .full(&[("events", 3)])
-    .after("both nodes have one mail", share_one_message)
+    .after(
+        "the search begins when both nodes have delivered one message",
+        share_one_message,
+    )
     .reaches("clean_start", &[BOUNDED_FILES])
 }
 

@@ -1,13 +1,13 @@
 //! A running process, whose every step is compared with the expected one.
 
-use std::{iter, mem};
+use std::{fmt, iter, mem};
 
 use concord_causal::framed::{self, Msg};
 use concord_causal::process::layout::CHECKPOINT;
 use concord_causal::process::{self, Append, Error, Position, Stepped, checkpoint};
 use concord_causal::replica::transfer::{self, Connection};
 use concord_causal::replica::{Commit, MessageId, Replica, Store, Update, UpdateError};
-use concord_causal::{Clock, Node};
+use concord_causal::{Clock, Node, SubmitError};
 
 use super::calls::{Call, Element, Operation};
 use super::disk::{Disk, Fault, POWER_LOSSES};
@@ -18,8 +18,9 @@ use super::properties::{
     BOUNDED_FILES, CAUSAL_DELIVERY, CODEC_ROUND_TRIP, DETECTS_DAMAGE, KEEPS_MISSING,
     MATCHES_OR_SET, NO_LOSS, NO_POISON, SENDS_MISSING, STAMP_UNIQUE, TRACKS_PEERS,
 };
-use super::recovery::{check_floor_is_reached, check_power_loss};
+use super::recovery::{check_floor_is_reached, check_power_loss, repair_text};
 use crate::causal::text::name;
+use crate::story;
 use crate::world::{Violation, Witnessed, require};
 
 pub(super) type Driver = process::Process<Disk>;
@@ -127,7 +128,7 @@ impl Process {
         require!(
             NO_LOSS,
             next.is_err(),
-            "the process goes on after {error:?}"
+            "the process goes on after a failure: {error:?}"
         );
         Ok(())
     }
@@ -180,7 +181,9 @@ impl Process {
         require!(
             DETECTS_DAMAGE,
             actual == floor.as_ref(),
-            "the floor is {actual:?}, expected {floor:?}"
+            "the process has {}, expected {}",
+            repair_text(actual.map(Clock::entries)),
+            repair_text(floor.as_ref().map(Clock::entries))
         );
         if let (None, Some(floor)) = (actual, &floor) {
             check_floor_is_reached(floor.entries(), ledger.clock(self.expected.delivered))?;
@@ -198,13 +201,17 @@ impl Process {
         require!(
             BOUNDED_FILES,
             journals == 1,
-            "a checkpoint leaves {journals} journals"
+            "a checkpoint leaves {journals} journals, expected 1"
         );
         let settings = self.replica().settings();
         let file = self.driver.directory().file(CHECKPOINT);
         let bytes = file.map(|file| file.bytes.clone()).unwrap_or_default();
-        let (_, store) = checkpoint::decode_store(&bytes, settings)
-            .map_err(|error| Violation::new(&CODEC_ROUND_TRIP, format!("{error:?}")))?;
+        let (_, store) = checkpoint::decode_store(&bytes, settings).map_err(|error| {
+            Violation::new(
+                &CODEC_ROUND_TRIP,
+                format!("the new checkpoint is unreadable: {error:?}"),
+            )
+        })?;
         let after = ledger.identify(self.log, &mut store.logged())?;
         if after != self.log {
             // Reading trims the log again, which drops the messages that an overflow has made useless.
@@ -221,7 +228,7 @@ impl Process {
         require!(
             CODEC_ROUND_TRIP,
             store == *written,
-            "{written:?} is read as {store:?}"
+            "the checkpoint of {written:?} is read as {store:?}"
         );
         Ok(())
     }
@@ -238,11 +245,21 @@ impl Process {
         let mut call = call_after(ledger, past, operation, element);
         let result = self.step(|driver, environment| driver.submit(&call.request, environment))?;
         let error = result.as_ref().err();
+        if let Some(error) = error {
+            story::outcome(&format_args!("but the call is refused: {error}"));
+        }
+        let answer = |error: Option<&SubmitError>| {
+            error.map_or_else(
+                || "accepted".to_owned(),
+                |error| format!("refused ({error})"),
+            )
+        };
         require!(
             MATCHES_OR_SET,
             error == call.error.as_ref(),
-            "the call's error is {error:?}, expected {:?}",
-            call.error
+            "the call is {}, but should be {}",
+            answer(error),
+            answer(call.error.as_ref())
         );
         let Ok((Some(commit), submitted)) = result else {
             return Ok(Outcome::default());
@@ -256,12 +273,19 @@ impl Process {
             .cloned()
             .unwrap_or_default();
         if let Some(submitted) = submitted {
+            let id = |seq: u64| fmt::from_fn(move |f| write!(f, "{}{seq}@{incarnation}", name(me)));
+            story::outcome(&format_args!(
+                "and issues the message {}",
+                id(submitted.seq)
+            ));
             require!(
                 STAMP_UNIQUE,
                 submitted.seq == stamp[me.index()] && stamp.starts_with(submitted.clock.entries()),
-                "message {} has {:?}, expected {stamp:?}",
-                submitted.seq,
-                submitted.clock
+                "the new message is {} with the clock {:?}, but the next unused id is {} with the clock {:?}",
+                id(submitted.seq),
+                submitted.clock.entries(),
+                id(stamp[me.index()]),
+                &stamp[..submitted.clock.entries().len()]
             );
             require!(
                 CODEC_ROUND_TRIP,
@@ -305,7 +329,7 @@ impl Process {
                 Violation::new(
                     &STAMP_UNIQUE,
                     format!(
-                        "the new message {}{seq}@{incarnation} is no head",
+                        "the new message {}{seq}@{incarnation} is neither the latest delivered one nor waiting",
                         name(member)
                     ),
                 )
@@ -334,7 +358,11 @@ impl Process {
             after.check_messages(ledger, store)?;
         }
         let Some(commit) = commit else {
-            require!(NO_LOSS, !has_new_messages, "new messages are not journaled");
+            require!(
+                NO_LOSS,
+                !has_new_messages,
+                "new messages are accepted without an entry in the journal"
+            );
             require!(
                 TRACKS_PEERS,
                 *after == before,
@@ -457,8 +485,9 @@ impl Process {
         require!(
             CAUSAL_DELIVERY,
             is_subset(ledger.union(messages, |message| message.past), messages),
-            "the snapshot of {} lacks a cause",
-            ledger.text(messages)
+            "the snapshot of {} lacks their causes {}",
+            ledger.text(messages),
+            ledger.text(ledger.union(messages, |message| message.past) & !messages)
         );
         Ok(messages)
     }
@@ -476,8 +505,9 @@ impl Process {
         require!(
             SENDS_MISSING,
             answer.is_some() == needs_answer,
-            "the {:?} gets {} answer",
-            received.kind,
+            "the {} of {} gets {} answer, expected the opposite",
+            received.kind.name(),
+            name(peer),
             if answer.is_some() { "an" } else { "no" }
         );
         let Some(answer) = answer else {
@@ -519,7 +549,9 @@ impl Process {
             update.is_request() == (kind == Kind::Request)
                 && update.peer(settings) == Err(UpdateError::FromSelf)
                 && update.incarnation() == Some(incarnation),
-            "the {kind:?} has the wrong kind or sender"
+            "the {} to {} has the wrong kind or sender",
+            kind.name(),
+            name(peer)
         );
         let messages = ledger.identify(self.log, &mut update.messages().iter())?;
         let Missing { least, most } = self.expected.missing(ledger, peer, scope);

@@ -74,7 +74,7 @@ pub(super) fn check_lost_files(
             let Some(mut copy) = disk.after_loss(name, loss) else {
                 continue;
             };
-            let fault = format_args!("if {name} is {loss:?}");
+            let fault = format_args!("if the file {name} is {}", loss.text());
             let found =
                 recovery::recover(&mut copy, settings, Parameters::NODE).map_err(|error| {
                     Violation::new(&NO_LOSS, format!("{fault}, recovery fails: {error:?}"))
@@ -132,7 +132,8 @@ pub(super) fn check_floor_is_reached(
             .iter()
             .zip(clock)
             .all(|(floor, count)| *floor <= count),
-        "a repair up to {floor:?} ends at {clock:?}"
+        "the repair ends at the clock {:?}, but must reach {floor:?}",
+        &clock[..floor.len()]
     );
     Ok(())
 }
@@ -219,10 +220,13 @@ pub(super) fn check_recovered(
     if let (Some(actual), Some(_), true) = (actual, floor, journals.len() > 1) {
         raise(&mut floor, actual);
     }
+    let members = settings.group.names().len();
     require!(
         DETECTS_DAMAGE,
         actual == floor,
-        "the floor is {actual:?}, expected {floor:?}"
+        "recovery begins {}, expected {}",
+        repair_text(actual.as_ref().map(|it| &it[..members])),
+        repair_text(floor.as_ref().map(|it| &it[..members]))
     );
     require!(
         NO_LOSS,
@@ -248,6 +252,14 @@ pub(super) fn former_clock(
         former[me] = former[me].max(own.id.seq);
     }
     former
+}
+
+/// Describes a repair by its floor.
+pub(super) fn repair_text(floor: Option<&[u64]>) -> String {
+    match floor {
+        Some(floor) => format!("a repair up to the clock {floor:?}"),
+        None => "no repair".to_owned(),
+    }
 }
 
 fn counts(clock: &Clock) -> [u64; MAX_MEMBERS] {

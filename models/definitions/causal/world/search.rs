@@ -150,12 +150,13 @@ impl Searched for Cluster {
         let offered = &CALLS[..setup.size("operations")];
         let names = joined(offered.iter().map(|(operation, _)| operation.name()), ", ");
         let calls = match offered.len() {
-            1 => "every call adds the same element (operations=2 also deletes it, and 9 has all calls)".to_owned(),
-            count if count < CALLS.len() => format!("the only calls are {names}"),
-            _ => "the calls concern three mailboxes".to_owned(),
+            1 => "every call adds the same element, while the bound operations=2 also deletes it and operations=9 allows all calls".to_owned(),
+            count if count < CALLS.len() => format!("clients make only the calls {names}"),
+            _ => "clients use only three mailboxes".to_owned(),
         };
         let is_atomic = setup.size::<u8>("atomic_exchanges") > 0;
-        let exchanges = is_atomic.then(|| "a request and its answers are one step".to_owned());
+        let exchanges = is_atomic
+            .then(|| "nothing else happens between a request and its last answer".to_owned());
         [calls].into_iter().chain(exchanges).collect()
     }
 

@@ -3,13 +3,14 @@
 use concord_causal::process::layout::CHECKPOINT;
 use concord_causal::replica::BACKLOG;
 use concord_causal::replica::transfer::{Connection, MAX_WINDOW, Pace};
+use concord_search::model::MarkKind;
 
-use super::action::{Action, CLONE, HostStep, LinkStep, host_name};
+use super::action::{Action, CLONE, HostStep, LinkStep, NETWORK, OPERATOR, host_name};
 use super::calls::Operation;
 use super::disk::{Fault, POWER_LOSSES};
 use super::host::Host;
 use super::journal::{Damage, LAYOUTS, Tear};
-use super::ledger::Messages;
+use super::ledger::{Ledger, Messages};
 use super::limits;
 use super::network::{Kind, Link, Packet};
 use super::process::Outcome;
@@ -18,6 +19,7 @@ use super::raw::without_causes;
 use super::recovery::check_lost_files;
 use super::{Cluster, FIFO_DELIVERY, REUSED_INCARNATION};
 use crate::shared::Shared;
+use crate::story;
 use crate::world::{Violation, Witnessed, require};
 
 /// The number of operations on files that a checkpoint takes.
@@ -28,6 +30,15 @@ pub(super) const AIMED_OPERATIONS: u8 = CHECKPOINT_OPERATIONS + 6;
 
 /// The number of packets after which an undisturbed exchange counts as endless. The largest state needs about a tenth.
 const MAX_PACKETS: usize = 1000;
+
+/// The arrows that the arrival of a packet adds to a drawing.
+#[derive(Clone, Copy, PartialEq)]
+enum Arrows {
+    /// The packet has a step of its own, which has reported it.
+    None,
+    /// The packet is one of many in a step, so it is drawn only if it completes messages.
+    Contents,
+}
 
 impl Cluster {
     /// Passes on the steps that the walks can take at a host.
@@ -152,17 +163,19 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         if step.needs_stop() && self.process(number).is_some() {
-            self.crash(number);
+            story::outcome(&"and crashes");
+            self.stop(number, MarkKind::Crash);
         }
+        report_step(number, step);
         let host = &mut **self.hosts[number].as_mut().expect("the host exists");
         match step {
             HostStep::Call(operation) => {
                 self.host_step(number, HostStep::CallOn(operation, self.element), witnessed)?;
             }
             HostStep::CallOn(operation, element) => {
-                let outcome = host
-                    .running()
-                    .submit(&mut self.ledger, operation, element)?;
+                let outcome = self.run(number, |host, ledger| {
+                    host.running().submit(ledger, operation, element)
+                })?;
                 self.commit(number, &outcome, witnessed)?;
                 if self.is_observed && self.process(number).is_some() {
                     let host = self.host(number);
@@ -186,15 +199,19 @@ impl Cluster {
                 self.host_step(number, HostStep::Checkpoint, witnessed)?;
             }
             HostStep::Checkpoint => {
-                host.running()
-                    .maintain(&self.ledger, &|driver, environment| {
+                self.run(number, |host, ledger| {
+                    host.running().maintain(ledger, &|driver, environment| {
                         driver.checkpoint(environment)
-                    })?;
+                    })
+                })?;
                 self.crash_if_failed(number);
             }
             HostStep::Close | HostStep::AcceptLoss => {
-                host.close(&self.ledger)?;
-                self.crash(number);
+                self.run(number, |host, ledger| host.close(ledger))?;
+                self.crash_if_failed(number);
+                if self.process(number).is_some() {
+                    self.stop(number, MarkKind::Stop);
+                }
                 if step == HostStep::AcceptLoss {
                     self.start(number, true, witnessed)?;
                 }
@@ -203,9 +220,9 @@ impl Cluster {
                 host.running().driver.transfers.expire();
                 self.allow_snapshot();
             }
-            HostStep::Crash => self.crash(number),
+            HostStep::Crash => self.stop(number, MarkKind::Crash),
             HostStep::Restart | HostStep::Fork => {
-                self.crash(number);
+                self.stop(number, MarkKind::Crash);
                 if step == HostStep::Fork {
                     self.host_step(number, HostStep::Restore, witnessed)?;
                 }
@@ -267,17 +284,12 @@ impl Cluster {
         let in_flight = || link.in_flight.as_deref().expect("an update is in flight");
         match step {
             LinkStep::Request => {
-                let host = self.hosts[link.dialer].as_mut().expect("the host exists");
-                let new = Connection::new(link.peer(), self.min_window);
-                let connection = self.links[index].connection.get_or_insert(new);
-                let request = host.running().request(&self.ledger, connection)?;
-                self.links[index].in_flight = Some(Shared::new(request));
-                self.links[index].request = self.links[index].in_flight.clone();
-                self.links[index].is_current = true;
-                self.count_packet(link.dialer);
+                self.request(index)?;
+                self.links[index].report_sent(&self.ledger);
             }
             LinkStep::Exchange => {
-                self.link_step(index, LinkStep::Request, witnessed)?;
+                story::event(MarkKind::Local, &host_name(link.dialer));
+                self.request(index)?;
                 let mut packets = 0;
                 while self.links[index].in_flight.is_some() {
                     require!(
@@ -285,7 +297,7 @@ impl Cluster {
                         packets < MAX_PACKETS,
                         "the exchange goes on after {packets} packets"
                     );
-                    self.advance(index, Pace::Fast, witnessed)?;
+                    self.advance(index, Pace::Fast, Arrows::Contents, witnessed)?;
                     packets += 1;
                 }
             }
@@ -293,11 +305,14 @@ impl Cluster {
             LinkStep::DeliverRequest | LinkStep::DeliverReply | LinkStep::DeliverLateReply => {
                 let is_late = step == LinkStep::DeliverLateReply;
                 let pace = if is_late { Pace::Slow } else { Pace::Fast };
-                self.advance(index, pace, witnessed)?;
+                link.report_arrival(&self.ledger, in_flight());
+                self.advance(index, pace, Arrows::None, witnessed)?;
+                self.links[index].report_sent(&self.ledger);
             }
             LinkStep::DeliverStray => {
                 self.links[index].stray = None;
                 let packet = link.stray.as_ref().expect("an update has strayed");
+                link.report_arrival(&self.ledger, packet);
                 if self
                     .process(packet.sender().index())
                     .map(|it| it.replica().incarnation())
@@ -306,30 +321,75 @@ impl Cluster {
                     // The report of an earlier process replaces that of the running one.
                     self.allow_snapshot();
                 }
-                self.deliver(&link, packet, witnessed)?;
+                let answer = self.deliver(&link, packet, Arrows::None, witnessed)?;
+                if let Some(answer) = answer.filter(|_| story::is_told()) {
+                    let [from, to] = [link.sender(&answer), link.receiver(&answer)].map(host_name);
+                    story::at_once(MarkKind::Lost, &from, &to, &answer.text(&self.ledger));
+                }
                 if packet.kind != Kind::Request {
                     // The dialer's next request is lost with its connection.
                     self.report_disconnection(&link);
                 }
             }
             LinkStep::Malformed => {
-                let host = self.host(link.receiver(in_flight()));
+                let [from, to] = [link.sender(in_flight()), link.receiver(in_flight())];
+                story::event(MarkKind::Fault, &NETWORK);
+                story::at_once(
+                    MarkKind::Damaged,
+                    &host_name(from),
+                    &host_name(to),
+                    &"malformed copies",
+                );
+                let host = self.host(to);
                 limits::check_malformed(host.running().replica(), &in_flight().wire)?;
                 limits::check_packet(&host.running().driver, in_flight())?;
                 limits::check_overflow(&host.settings)?;
                 witnessed.record("update_rejected", true);
             }
-            LinkStep::Duplicate => self.links[index].stray = link.in_flight,
+            LinkStep::Duplicate => {
+                story::event(MarkKind::Fault, &NETWORK);
+                link.report_loss(&self.ledger, link.stray.as_deref());
+                self.links[index].stray = link.in_flight;
+            }
             LinkStep::Lose => {
-                self.links[index].in_flight = None;
-                self.disconnect(index);
+                story::event(MarkKind::Fault, &NETWORK);
+                link.report_loss(&self.ledger, link.in_flight.as_deref());
+                self.lose(index);
             }
             LinkStep::Disconnect | LinkStep::Cut | LinkStep::Heal => {
+                let kind = if step == LinkStep::Heal {
+                    MarkKind::Local
+                } else {
+                    MarkKind::Fault
+                };
+                story::event(kind, &NETWORK);
                 self.disconnect(index);
                 self.links[index].is_cut = step == LinkStep::Cut;
             }
         }
         Ok(())
+    }
+
+    /// Puts the first request of an exchange in flight.
+    fn request(&mut self, index: usize) -> Result<(), Violation> {
+        let link = &mut self.links[index];
+        let dialer = link.dialer;
+        let new = Connection::new(link.peer(), self.min_window);
+        let connection = *link.connection.get_or_insert(new);
+        let request = self.run(dialer, |host, ledger| {
+            host.running().request(ledger, &connection)
+        })?;
+        let link = &mut self.links[index];
+        link.in_flight = Some(Shared::new(request));
+        link.request = link.in_flight.clone();
+        link.is_current = true;
+        self.count_packet(dialer);
+        Ok(())
+    }
+
+    fn lose(&mut self, index: usize) {
+        self.links[index].in_flight = None;
+        self.disconnect(index);
     }
 
     /// Takes [`LinkStep::WeakExchange`], until both ends have the same messages.
@@ -341,6 +401,8 @@ impl Cluster {
         let Link {
             dialer, listener, ..
         } = self.links[index];
+        story::event(MarkKind::Fault, &NETWORK);
+        story::event(MarkKind::Local, &host_name(dialer));
         for other in 0..self.links.len() {
             if self.links[other].joins(dialer) && self.links[other].joins(listener) {
                 self.disconnect(other);
@@ -356,14 +418,14 @@ impl Cluster {
                 connections < max_connections,
                 "the exchange goes on after {connections} connections"
             );
-            self.link_step(index, LinkStep::Request, witnessed)?;
+            self.request(index)?;
             // The listener's first piece is in the first reply, and the dialer's in the second request.
             for _ in 0..3 {
                 if self.links[index].in_flight.is_some() {
-                    self.advance(index, Pace::Fast, witnessed)?;
+                    self.advance(index, Pace::Fast, Arrows::Contents, witnessed)?;
                 }
             }
-            self.link_step(index, LinkStep::Lose, witnessed)?;
+            self.lose(index);
             connections += 1;
         }
         witnessed.record("weak_link_crossed", connections > 1);
@@ -382,6 +444,7 @@ impl Cluster {
         &mut self,
         index: usize,
         pace: Pace,
+        arrows: Arrows,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let min_window = self.min_window;
@@ -389,7 +452,9 @@ impl Cluster {
         let packet = link.in_flight.take().expect("a packet is in flight");
         link.record_arrival(&packet, pace, min_window)?;
         let link = link.clone();
-        let answer = self.deliver(&link, &packet, witnessed)?.map(Shared::new);
+        let answer = self
+            .deliver(&link, &packet, arrows, witnessed)?
+            .map(Shared::new);
         // Messages may have waited for a transfer on the other connection, so the next heartbeat can still matter.
         let is_unfinished = answer.is_none() && self.is_unfinished(&link);
         let link = &mut self.links[index];
@@ -408,12 +473,21 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         self.allow_snapshot();
-        let host = self.hosts[number].as_mut().expect("the host exists");
-        let starts = &mut self.starts[host.settings.me.index()];
+        let member = self.host(number).settings.me;
+        let starts = &mut self.starts[member.index()];
         // Like random incarnations, these are distinct but not ascending.
         let incarnation = (*starts ^ 0b101) + 1;
         *starts += u64::from(self.variant != Some(REUSED_INCARNATION.name));
-        host.start(&self.ledger, incarnation, ends_repair, witnessed)?;
+        self.run(number, |host, ledger| {
+            let result = host.start(ledger, incarnation, ends_repair, witnessed);
+            if host.process.is_some() {
+                story::event(MarkKind::Start, &host_name(number));
+                story::outcome(&format_args!("and runs as incarnation {incarnation}"));
+            } else {
+                story::event(MarkKind::Fault, &host_name(number));
+            }
+            result
+        })?;
         self.crash_if_failed(number);
         Ok(())
     }
@@ -422,27 +496,54 @@ impl Cluster {
         self.hosts[number].as_mut().expect("the host exists")
     }
 
+    /// Runs an operation of a host, reports whether it has synced a write, and names the host in a violation.
+    fn run<T>(
+        &mut self,
+        number: usize,
+        operation: impl FnOnce(&mut Host, &mut Shared<Ledger>) -> Result<T, Violation>,
+    ) -> Result<T, Violation> {
+        let host = &mut **self.hosts[number].as_mut().expect("the host exists");
+        // A disk does not know its host, so it cannot report its own syncs.
+        let before = story::is_told().then(|| host.disk().synced());
+        let result = operation(host, &mut self.ledger);
+        if before.is_some_and(|before| before != host.disk().synced()) {
+            story::event(MarkKind::Write, &host_name(number));
+        }
+        result.map_err(|mut violation| {
+            violation.text = format!("at {}, {}", host_name(number), violation.text);
+            violation
+        })
+    }
+
     /// Hands a packet to its receiver, and returns the answer.
     fn deliver(
         &mut self,
         link: &Link,
         packet: &Packet,
+        arrows: Arrows,
         witnessed: &mut Witnessed,
     ) -> Result<Option<Packet>, Violation> {
         let receiver = link.receiver(packet);
         let altered = (self.variant == Some(FIFO_DELIVERY.name))
             .then(|| self.without_missing_causes(receiver, packet));
         let packet = altered.as_ref().unwrap_or(packet);
-        let host = self.hosts[receiver].as_mut().expect("the host exists");
         let window = match packet.kind {
             Kind::Request => MAX_WINDOW,
             _ => link
                 .connection
                 .map_or(self.min_window, |connection| connection.window()),
         };
-        let (outcome, answer) = host
-            .running()
-            .receive(&self.ledger, packet, window, witnessed)?;
+        let (outcome, answer) = self.run(receiver, |host, ledger| {
+            let (outcome, answer) = host.running().receive(ledger, packet, window, witnessed)?;
+            if arrows == Arrows::Contents
+                && story::is_told()
+                && let Some(contents) = outcome.change.contents(ledger)
+            {
+                let [from, to] = [link.sender(packet), receiver].map(host_name);
+                story::at_once(MarkKind::Message, &from, &to, &contents);
+            }
+            Ok((outcome, answer))
+        })?;
         if outcome
             .commit
             .as_ref()
@@ -520,8 +621,9 @@ impl Cluster {
         outcome: &Outcome,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        let host = self.hosts[number].as_mut().expect("the host exists");
-        host.commit(&self.ledger, outcome, witnessed)?;
+        self.run(number, |host, ledger| {
+            host.commit(ledger, outcome, witnessed)
+        })?;
         self.crash_if_failed(number);
         let Some(commit) = &outcome.commit else {
             return Ok(());
@@ -544,11 +646,16 @@ impl Cluster {
             .process(number)
             .is_some_and(|process| process.has_failed)
         {
-            self.crash(number);
+            story::outcome(&format_args!(
+                "but {} crashes because a write fails",
+                host_name(number)
+            ));
+            self.stop(number, MarkKind::Crash);
         }
     }
 
-    fn crash(&mut self, number: usize) {
+    fn stop(&mut self, number: usize, kind: MarkKind) {
+        story::event(kind, &host_name(number));
         self.host(number).kill();
         for index in 0..self.links.len() {
             if self.links[index].joins(number) {
@@ -561,7 +668,12 @@ impl Cluster {
         if self.links[index].request.is_some() {
             self.report_disconnection(&self.links[index].clone());
         }
-        self.links[index].disconnect();
+        let link = &mut self.links[index];
+        if link.in_flight.is_some() {
+            // The packet in flight replaces the stray one.
+            link.report_loss(&self.ledger, link.stray.as_deref());
+        }
+        link.disconnect();
     }
 
     /// Lets the dialer of a link know that its connection has ended.
@@ -569,5 +681,21 @@ impl Cluster {
         if let Some(process) = &mut self.host(link.dialer).process {
             process.driver.transfers.disconnected(link.peer());
         }
+    }
+}
+
+/// Reports the event of a host's step, unless the step only starts, stops or writes, which the code for those reports.
+fn report_step(host: usize, step: HostStep) {
+    use HostStep::*;
+    let host = host_name(host);
+    match step {
+        CallOn(..) | Expire => story::event(MarkKind::Local, &host),
+        Backup => story::event(MarkKind::Write, &OPERATOR),
+        Clone | ScanCopies | ScanAllCopies => story::event(MarkKind::Local, &OPERATOR),
+        FailSync | FailOperation | FailAfter(_) | FailEnvironment => {
+            story::event(MarkKind::Fault, &host);
+        }
+        _ if step.needs_stop() => story::event(MarkKind::Fault, &host),
+        _ => {}
     }
 }

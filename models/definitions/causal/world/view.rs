@@ -8,7 +8,6 @@ use concord_causal::replica::MessageId;
 use super::Cluster;
 use super::action::{Action, CLONE, HostStep, LinkStep};
 use super::ledger::Messages;
-use super::network::Kind;
 use crate::view::{Causal, Event, Events, Message, Reader};
 
 pub(super) fn read(cluster: &Cluster, nodes: &mut Reader<'_, Causal>) {
@@ -38,14 +37,10 @@ pub(super) fn read(cluster: &Cluster, nodes: &mut Reader<'_, Causal>) {
     }
     for link in cluster.links.iter().filter(|link| !link.joins(CLONE)) {
         for packet in link.in_flight.iter().chain(&link.stray) {
-            let (from, kind) = match packet.kind {
-                Kind::Request => (link.dialer, "request"),
-                Kind::Reply | Kind::IncompleteReply => (link.listener, "reply"),
-            };
             nodes.add_message(Message {
-                from,
+                from: link.sender(packet),
                 to: link.receiver(packet),
-                kind,
+                kind: packet.kind.name(),
                 items: (packet.change.messages | packet.change.snapshot).count_ones() as usize,
             });
         }

@@ -42,9 +42,9 @@ impl Display for Broadcast {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "delivered [{}], waiting [{}], dropped {}",
-            joined(&self.delivered, ", "),
+            "queue [{}], taken [{}], dropped {}",
             joined(&self.waiting, ", "),
+            joined(&self.delivered, ", "),
             self.dropped
         )
     }
