@@ -4,7 +4,7 @@ use concord_checker::registry::{NotExpressible, Subject, System};
 use concord_model_definitions::catalog::{nodes, route_table, walks};
 use concord_model_definitions::replay;
 
-use crate::systems::checking;
+use crate::systems::{checking, presets};
 
 /// The catalog's entry in the registry.
 pub const SYSTEM: System = System {
@@ -15,10 +15,7 @@ pub const SYSTEM: System = System {
     not_expressible: NOT_EXPRESSIBLE,
 };
 
-const NODES: &str =
-    "Checks the current core: nodes interleave the steps of their calls on one store.";
-const SEQUENCES: &str =
-    "Checks the current core: each sequence of calls is compared with a sequential reference.";
+const SEQUENCES: &str = "Checks the current core: each short sequence of calls on small tables is compared with a sequential reference.";
 const LARGE_TABLES: &str = "Checks the current core: sequences of calls reach the index, the store's summary, and the \
                             limits of the history and the delta log.";
 const ROUTE_TABLE: &str = "Checks the current core's plain type: each sequence of changes of a `RouteTable` is compared with a list.";
@@ -26,7 +23,7 @@ const ROUTE_TABLE: &str = "Checks the current core's plain type: each sequence o
 fn models() -> Vec<Box<dyn Subject>> {
     let [sequences, large_tables] = walks::sequences::models();
     let groups = [
-        checking(NODES, nodes::models()),
+        presets(nodes::models()),
         checking(ROUTE_TABLE, [route_table::model()]),
         checking(SEQUENCES, [sequences]),
         checking(LARGE_TABLES, [large_tables]),

@@ -3,7 +3,7 @@
 use concord_catalog::delta::{Change, Delta};
 use concord_catalog::engine::EngineRoute;
 use concord_catalog::{Engine, Route, RouteState};
-use concord_search::readable;
+use concord_search::readable::{self, counted};
 use serde_json::Value;
 
 use crate::violation::braced;
@@ -37,7 +37,7 @@ pub(super) fn route(route: &Route) -> String {
     let range = range(&route.start, route.end.as_deref());
     let owner = owner(Some((route.group, route.state)));
     let parent = nonzero("parent #", route.parent.unwrap_or(0));
-    let split_at = nonzero("split at ", route.split_at.unwrap_or(0));
+    let split_at = nonzero("split at timestamp ", route.split_at.unwrap_or(0));
     format!("#{} {range} {owner}{parent}{split_at}", route.id)
 }
 
@@ -60,6 +60,14 @@ fn nonzero(label: &str, number: u64) -> String {
 
 pub(super) fn table(routes: &[Route]) -> String {
     braced(routes.iter().map(route))
+}
+
+/// Formats a table for a step or a label, which has room for only a few routes.
+pub(super) fn short_table(routes: &[Route]) -> String {
+    match routes.len() {
+        ..=4 => table(routes),
+        count => counted(count, "route"),
+    }
 }
 
 pub(super) fn engine_table<'a>(routes: impl IntoIterator<Item = &'a EngineRoute>) -> String {

@@ -5,4 +5,5 @@ pub mod nodes;
 mod oracle;
 #[cfg(feature = "all")]
 pub mod route_table;
+mod steps;
 pub mod walks;

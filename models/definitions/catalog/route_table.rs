@@ -1,5 +1,6 @@
 //! `catalog/route_table`: every short sequence of changes of a `RouteTable`, beside a list of ranges.
 
+use std::fmt::{self, Display};
 use std::ops::Range;
 
 use concord_catalog::{Route, RouteTable};
@@ -10,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::lockstep::{self, Comparison, Pair, SeededBug, compare};
+use crate::story;
+use crate::violation::braced;
 
 /// Returns the model `catalog/route_table`.
 pub fn model() -> Precompiled<impl Checkable> {
@@ -72,7 +75,19 @@ impl Row {
     }
 }
 
+impl Display for Row {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} group {}", range(self.start, self.end), self.group)
+    }
+}
+
 impl Tables {
+    /// Formats the routes that the calls can reach.
+    fn route_texts(&self) -> impl Iterator<Item = String> {
+        let routes = self.table.overlapping([KEYS.start]..[KEYS.end]);
+        routes.map(|route| format!("#{} {}", route.id, Row::of(route)))
+    }
+
     /// Applies a change to the table, and returns the ids of its new routes, or `None` if it is refused.
     fn change_table(&mut self, action: Action) -> Option<Vec<u64>> {
         let table = &mut self.table;
@@ -145,7 +160,7 @@ impl Pair for Tables {
     const STEPS: u8 = 3;
     const RESTRICTIONS: &[&str] = &[
         "a key is one byte, and the calls use a few adjacent keys",
-        "routes are inserted into one group, and moved only to a second",
+        "each new route belongs to group 1, and a route can move only to group 2",
     ];
 
     fn new(setup: &str, is_rebuilt: bool) -> Self {
@@ -197,22 +212,52 @@ impl Pair for Tables {
         }
         let new_ids = self.change_table(action);
         let is_valid = self.change_rows(action).is_some();
-        compare!("whether it is accepted", new_ids.is_some(), is_valid);
+        if new_ids.is_none() {
+            story::outcome(&"but the call is refused");
+        }
+        compare!("the call", new_ids.is_some(), is_valid, |is_accepted| {
+            if *is_accepted {
+                "accepted it"
+            } else {
+                "refused it"
+            }
+            .to_owned()
+        });
         for id in new_ids.into_iter().flatten() {
-            compare!("whether the id is new", id > self.largest_id, true);
+            let largest = self.largest_id;
+            let id_text = |is_new: &bool| match is_new {
+                true => format!("an id above #{largest}, the largest so far"),
+                false => format!("#{id}"),
+            };
+            compare!("the id of the new route", id > largest, true, id_text);
             self.largest_id = id;
         }
 
         let routes = Vec::from_iter(self.table.routes().map(Row::of));
-        compare!("the routes", routes, self.rows);
-        compare!("their number", self.table.routes().len(), self.rows.len());
+        compare!("the routes", routes, self.rows, braced);
+        compare!(
+            "the number of routes",
+            self.table.routes().len(),
+            self.rows.len()
+        );
         for key in KEYS {
             let expected = |end| self.rows.iter().filter(move |row| row.overlaps(key, end));
             let owner = self.table.lookup([key]).map(Row::of);
-            compare!("an owner", owner.as_ref(), expected(key + 1).next());
+            let name = char::from(key);
+            compare!(
+                format!("the routes of key {name}"),
+                owner.as_ref(),
+                expected(key + 1).next(),
+                |row| braced(*row)
+            );
             let found = Vec::from_iter(self.table.overlapping([key]..=[key + 2]).map(Row::of));
             let expected = Vec::from_iter(expected(key + 3).copied());
-            compare!("the routes of a range", found, expected);
+            compare!(
+                format!("the routes of the three keys from {name}"),
+                found,
+                expected,
+                braced
+            );
         }
         Ok(())
     }
@@ -221,31 +266,40 @@ impl Pair for Tables {
         self.largest_id > 0 && self.table.routes().all(|it| it.id < self.largest_id)
     }
 
+    fn describe_setup(setup: &str) -> String {
+        format!("caller creates a table {setup}")
+    }
+
     fn describe(action: &Action) -> String {
         match *action {
-            Action::Insert { start, end } => format!("insert {}", range(start, end)),
-            Action::Split(key) => format!("split at {}", char::from(key)),
-            Action::Merge(key) => format!("merge at {}", char::from(key)),
-            Action::Move(key) => format!("move the owner of {} to group 2", char::from(key)),
-            Action::Remove(key) => format!("remove the owner of {}", char::from(key)),
+            Action::Insert { start, end } => {
+                format!("caller inserts the route {}", range(start, end))
+            }
+            Action::Split(key) => format!("caller splits the route at key {}", char::from(key)),
+            Action::Merge(key) => format!(
+                "caller merges the routes that meet at key {}",
+                char::from(key)
+            ),
+            Action::Move(key) => format!(
+                "caller moves the route of key {} to group 2",
+                char::from(key)
+            ),
+            Action::Remove(key) => format!("caller removes the route of key {}", char::from(key)),
         }
     }
 
+    fn views(&self) -> Vec<(String, String)> {
+        vec![("caller".to_owned(), braced(self.route_texts()))]
+    }
+
     fn displayed(&self) -> Value {
-        let routes = self
-            .table
-            .overlapping([KEYS.start]..[KEYS.end])
-            .map(|route| {
-                let Row { start, end, group } = Row::of(route);
-                format!("{}: {} in group {group}", route.id, range(start, end))
-            });
-        readable::parts([("routes", routes.collect())])
+        readable::parts([("routes", self.route_texts().collect())])
     }
 }
 
 fn range(start: u8, end: u8) -> String {
     match end {
-        UNBOUNDED => format!("{}..", char::from(start)),
-        _ => format!("{}..{}", char::from(start), char::from(end)),
+        UNBOUNDED => format!("[{},∞)", char::from(start)),
+        _ => format!("[{},{})", char::from(start), char::from(end)),
     }
 }

@@ -88,8 +88,9 @@ pub(super) fn wrong_count(cluster: &Cluster, states: &[GlobalState], actions: &A
         let (stat, id) = oracle::counter(&[], reply.op)?;
         let sum = oracle::sum(&image(cluster, after, reply.node).store, stat, *id);
         let Reply { call, count, .. } = reply;
-        (count != sum)
-            .then(|| format!("{call} returned {count}, but the node's entries sum to {sum}"))
+        (count != sum).then(|| {
+            format!("{call}, and should get the sum of all entries, {sum}, but gets {count}")
+        })
     });
     cause.unwrap_or_default()
 }
@@ -107,7 +108,7 @@ pub(super) fn sum_not_raised(
         let (was, now) = (sum(before.machine(node)?), sum(after.machine(node)?));
         let raised = before.ghost().raised(token).wrapping_add(now.wrapping_sub(was)).cast_signed();
         (raised != 1).then(|| format!(
-            "{call} succeeded and changed the {} by {raised}, to {now}; expected a change by 1", counter_text((stat, *id))
+            "{call}, which should raise the {} by 1, but changes them by {raised}, to {now}", counter_text((stat, *id))
         ))
     });
     cause.unwrap_or_default()
@@ -118,7 +119,7 @@ pub(super) fn second_writer(_: &Cluster, states: &[GlobalState], _: &Actions) ->
     let writers = changed_writer(&before.ghost().writers, &after.ghost().writers);
     let cause = writers.map(|(key, first, second)| {
         let [first, second] = [*first, *second].map(letter);
-        format!("the entry {key:?} was written by {first}, and then by {second}")
+        format!("the entry {key:?} should have one writer, but {first} and {second} both write it")
     });
     cause.unwrap_or_default()
 }
@@ -130,7 +131,7 @@ pub(super) fn entry_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions)
         let (key, was, now) = fallen.find(|(key, ..)| !after.ghost().took_back(key))?;
         let fall = fall_text(was, now);
         Some(format!(
-            "the entry {key:?} {fall}, although no user took anything back"
+            "the entry {key:?} {fall}, but should never fall, because no user took a like back"
         ))
     });
     cause.unwrap_or_default()
@@ -146,7 +147,7 @@ pub(super) fn not_healed(_: &Cluster, states: &[GlobalState], _: &Actions) -> St
         keys.find_map(|key| stale_entry(node, machine.disk(), key))
     });
     format!(
-        "a put succeeded after a failed one, but {}",
+        "after a failed store write and a successful one, {}",
         cause.unwrap_or_default()
     )
 }

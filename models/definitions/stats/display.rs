@@ -6,14 +6,22 @@ use concord_stats::disk::Local;
 use concord_stats::space::Small;
 use serde_json::Value;
 
-/// Names a counter of the cluster models, such as `likes of t1`.
+/// Names a tweet as the keys of its entries do: `t1`, or `t1/Likes/2` for a nested id.
+pub(super) fn tweet_text(id: u8) -> String {
+    match id >> 4 & 7 {
+        0 => format!("t{id}"),
+        nested => format!("t{}/Likes/{nested}", id & 0x8f),
+    }
+}
+
+/// Names a counter of the cluster models, such as `likes of tweet t1`.
 pub(super) fn counter_text((stat, id): (Stat, u8)) -> String {
-    format!("{} of t{id}", stat.segment())
+    format!("{} of tweet {}", stat.segment(), tweet_text(id))
 }
 
 /// Returns a node's local records.
 pub(super) fn local(local: &Local<Small>) -> Value {
-    let tweet = |id: &u8| format!("t{id}");
+    let tweet = |id: &u8| tweet_text(*id);
     let user = |id: &u8| format!("u{id}");
     let likes = local
         .likes

@@ -16,7 +16,7 @@ use crate::predicates::{
 };
 use crate::violation::joined;
 
-use super::display::counter_text;
+use super::display::{counter_text, tweet_text};
 use super::protocol::{Stats, counter_of, is_current};
 use super::{NESTED, TWEET, causes, oracle};
 
@@ -210,14 +210,14 @@ fn excess_likes(cluster: &Cluster, state: &GlobalState) -> Option<String> {
         let mut counters = disk.local.counters.iter().filter(|((stat, _), _)| *stat == Stat::Likes);
         let counter = counters.find_map(|((_, tweet), count)| {
             let users = oracle::count(done, Stat::Likes, tweet);
-            (*count > users).then(|| format!("{name} counts {count} likes of t{tweet} locally, but the number of its users who like it is {users}"))
+            (*count > users).then(|| format!("{name}'s local counter of tweet {} should be at most {users}, the number of its users who like it, but is {count}", tweet_text(*tweet)))
         });
         let own = |key: &SmallKey| usize::from(key.node) == node && key.stat == Stat::Likes;
         let mut entries = disk.store.entries.iter().filter(|(key, _)| own(key));
         counter.or_else(|| entries.find_map(|(key, entry)| {
             let users = oracle::ever_liked(done, &counter_of(key).1);
             (entry.value > users).then(|| format!(
-                "at {name}, the own entry {key:?} is {}, but the number of its users who ever liked the tweet is {users}", entry.value
+                "{name}'s own entry {key:?} should be at most {users}, the number of its users who ever liked the tweet, but is {}", entry.value
             ))
         }))
     })
@@ -252,7 +252,7 @@ pub(super) fn stale_entry(node: usize, disk: &Disk<Small>, key: &SmallKey) -> Op
             .map_or("missing".to_owned(), |entry| entry.value.to_string());
         let local = disk.local.counter(stat, &id).unwrap_or(0);
         format!(
-            "at {}, the own entry {key:?} is {entry}, while the local counter is {local}",
+            "{}'s own entry {key:?} should equal its local counter {local}, but is {entry}",
             node_name(node)
         )
     })
@@ -264,7 +264,7 @@ fn hidden_error(_: &Cluster, state: &GlobalState) -> Option<String> {
         let count = machine.count(Stat::Likes, &TWEET, true).ok()?;
         (count != local).then(|| {
             format!(
-                "if its store query fails, {} counts {count} {}, but its local counter is {local}",
+                "if its store reads fail, {} should report an error or its local counter {local}, but reads {count} {}",
                 node_name(node),
                 counter_text((Stat::Likes, TWEET))
             )
@@ -279,7 +279,7 @@ fn negative_counter(cluster: &Cluster, state: &GlobalState) -> Option<String> {
         let (counter, count) = counters.find(|(_, count)| **count >= 1 << 63)?;
         let counter = counter_text(*counter);
         Some(format!(
-            "the local counter of {counter} wrapped below 0 to {count}"
+            "the local counter of the {counter} should stop at 0, but wraps to {count}"
         ))
     })
 }
@@ -291,7 +291,7 @@ fn foreign_entry(_: &Cluster, state: &GlobalState) -> Option<String> {
             let expected = oracle::sum(&machine.disk().store, stat, id);
             (sum != Ok(expected)).then(|| {
                 format!(
-                    "{} sums the {} to {}, but the entries of that counter add up to {expected}",
+                    "{} has entries that add up to {expected} {}, but reads {}",
                     node_name(node),
                     counter_text((stat, id)),
                     count_text(sum)

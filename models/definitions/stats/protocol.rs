@@ -8,7 +8,7 @@ use concord_checker::cluster::{
 };
 use concord_merkle as merkle;
 use concord_merkle::{Block, Fetched, Image as _, Patience, SortedMap, SortedSet};
-use concord_search::readable;
+use concord_search::readable::{self, counted};
 use concord_stats::disk::{Disk, Write};
 use concord_stats::replay::strategy::Strategies;
 use concord_stats::replay::{CallId, Input, Output, State};
@@ -21,7 +21,7 @@ use crate::merkle::{count_text, fallen_entries};
 use crate::predicates::writes;
 use crate::violation::joined;
 
-use super::display::{self, counter_text};
+use super::display::{self, counter_text, tweet_text};
 use super::oracle::{self, Done};
 use super::{NESTED, TWEET};
 
@@ -366,7 +366,7 @@ impl Protocol for Stats {
         let publishing = machine.publication().map(|(_, block)| block_text(&block));
         let fetching = store.and_then(merkle::Store::fetching);
         readable::flagged(readable::parts([
-            ("pending puts", readable::parts(puts)),
+            ("pending store writes", readable::parts(puts)),
             ("publishing", publishing.into()),
             ("fetching", fetching.as_ref().map(block_text).into()),
             ("heard", store.is_some_and(merkle::Store::has_heard).into()),
@@ -378,19 +378,28 @@ impl Protocol for Stats {
             .failed
             .keys()
             .map(|(node, stat, id)| format!("{} at {}", counter_text((*stat, *id)), letter(*node)));
-        readable::parts([("failed puts", failed.collect())])
+        readable::parts([("failed store writes", failed.collect())])
     }
 
     fn view(&self, _: &Disk<Small>, machine: Option<&State<Small>>) -> Option<String> {
-        let Some(machine) = machine else {
-            return Some("stopped".to_owned());
-        };
-        let counts = [TWEET, NESTED].map(|id| (id, machine.count(Stat::Likes, &id, false)));
-        let counts = counts
-            .into_iter()
-            .filter(|(id, count)| *id == TWEET || *count != Ok(0));
-        let counts = counts.map(|(id, count)| format!("likes(t{id})={}", count_text(count)));
-        Some(joined(counts, " "))
+        let machine = machine?;
+        let counts = [TWEET, NESTED].into_iter().filter_map(|id| {
+            let local = machine.local().counter(Stat::Likes, &id).unwrap_or(0);
+            let likes = match machine.count(Stat::Likes, &id, false) {
+                Ok(0) if id != TWEET && local == 0 => return None,
+                Ok(count) => counted(count as usize, "like"),
+                failed => count_text(failed),
+            };
+            Some(format!(
+                "{likes} of {} (local counter {local})",
+                tweet_text(id)
+            ))
+        });
+        Some(joined(counts, " and "))
+    }
+
+    fn displayed_message(&self, message: &Announcement) -> String {
+        format!("heads {}", self.message_text(message))
     }
 
     fn message_text(&self, message: &Announcement) -> String {
@@ -398,29 +407,30 @@ impl Protocol for Stats {
     }
 
     fn query_text(&self, query: &u64) -> String {
-        block_text(query)
+        format!("block {}", block_text(query))
     }
 
     fn call_text(&self, call: &Call) -> String {
         let text = op_text(call.op());
         match call {
             Call::Sound(_) => text,
-            Call::Unwritable(_) => format!("{text}, whose put fails,"),
-            Call::Unreadable(_) => format!("{text}, whose reads fail,"),
+            Call::Unwritable(_) => format!("{text}, with a failing store write,"),
+            Call::Unreadable(_) => format!("{text}, with failing store reads,"),
         }
     }
 
     fn tick_text(&self, tick: &Tick) -> String {
         match tick {
-            Tick::Flush(call) => format!("flush {}", self.ticket_text(*call)),
-            tick => self.tick_name(tick).to_owned(),
+            Tick::Flush(call) => format!("write the entry for {}", self.ticket_text(*call)),
+            Tick::Reannounce => "announce the heads again".to_owned(),
+            Tick::Repair => "look for missing blocks".to_owned(),
         }
     }
 
-    /// Returns `#CLIENT.CALL`, both counted from 1.
+    /// Counts calls and clients from 1.
     fn ticket_text(&self, ticket: u32) -> String {
         let (client, call) = call_of(ticket & !UNWRITABLE);
-        format!("#{}.{}", client + 1, call + 1)
+        format!("call {} of client {}", call + 1, client + 1)
     }
 }
 
@@ -439,19 +449,11 @@ fn op_name<I>(op: &Op<I>) -> &'static str {
 }
 
 fn op_text(op: &Op<u8>) -> String {
-    let name = op_name(op);
-    match op {
-        Op::Like { tweet, user } | Op::Unlike { tweet, user } | Op::DeleteTweet { tweet, user } => {
-            format!("{name} t{tweet} by u{user}")
-        }
-        Op::Retweet { tweet, .. } | Op::Unretweet { tweet, .. } | Op::View { tweet } => {
-            format!("{name} t{tweet}")
-        }
-        Op::Reply { parent, id, .. } => match parent {
-            Some(parent) => format!("{name} t{id} to t{parent}"),
-            None => format!("{name} t{id} to nothing"),
-        },
-        Op::DeleteReply { parent, id, .. } => format!("{name} t{id} to t{parent}"),
+    match *op {
+        Op::Like { tweet, user } => format!("user u{user} likes tweet {}", tweet_text(tweet)),
+        Op::Unlike { tweet, user } => format!("user u{user} unlikes tweet {}", tweet_text(tweet)),
+        // No workload has another operation.
+        _ => format!("{op:?}"),
     }
 }
 

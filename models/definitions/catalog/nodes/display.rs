@@ -1,7 +1,5 @@
 //! Formats the states of a store and its nodes for counterexamples.
 
-use std::fmt::Debug;
-
 use concord_catalog::durable::Snapshot;
 use concord_catalog::machine::StateLayout as _;
 use concord_catalog::store::{KeyRange, Memory, Pair};
@@ -14,6 +12,7 @@ use super::driver_bug::PendingWrite;
 use super::history::{get, raw};
 use super::{BOOTSTRAP, CLIENTS, Cluster, Nodes, SYNC};
 use crate::catalog::display::{self, route, table};
+use crate::catalog::steps::{STORE, next_step};
 
 /// The maximum number of deltas that a counterexample lists. Longer logs are shown as a count.
 const MAX_DELTAS: usize = 8;
@@ -25,7 +24,7 @@ pub(super) fn cluster(model: &Nodes, state: &Cluster) -> Value {
             let tasks = running.tasks.iter().map(|(id, at)| {
                 let name = match *id {
                     BOOTSTRAP => "bootstrap".to_owned(),
-                    SYNC => "sync".to_owned(),
+                    SYNC => "watcher".to_owned(),
                     _ => format!("client {}", id - CLIENTS),
                 };
                 (name, task(at).into())
@@ -51,12 +50,29 @@ pub(super) fn cluster(model: &Nodes, state: &Cluster) -> Value {
             ]
         });
     let stores = [
-        ("store", Some(state.core.store())),
-        ("checkpoint", state.core.checkpoint()),
+        (STORE, Some(state.core.store())),
+        ("backup", state.core.checkpoint()),
     ];
     let stores =
         stores.map(|(name, it)| (name.to_owned(), it.map(|it| store(it, settings)).into()));
     readable::parts(nodes.chain(clients).chain(stores))
+}
+
+/// Returns the table of each running node's engine, and the newest records of the store.
+pub(super) fn views(model: &Nodes, state: &Cluster) -> Vec<(String, String)> {
+    let nodes = (0..model.defaults.len() as u8).filter_map(|node| {
+        let engine = &state.core.node(node)?.engine;
+        Some((letter(node).to_string(), display::view(engine)))
+    });
+    let store = state.core.store();
+    let records = raw(store);
+    let view = format!(
+        "version {} {}, timestamp {}",
+        records.version,
+        table(&records.routes),
+        store.last_commit_ts().unwrap_or(0)
+    );
+    nodes.chain([(STORE.to_owned(), view)]).collect()
 }
 
 fn snapshot(snapshot: &Snapshot) -> String {
@@ -80,29 +96,8 @@ fn task(task: &Task) -> String {
                 plan.next_version()
             )
         }
-        Task::Adopting(split, adopting) => {
-            format!("adopts version {}: {}", split.version, stage(adopting))
-        }
-        Task::Bootstrapping(it) => match it.found() {
-            Some(found) => format!("found {}", snapshot(found)),
-            None => stage(it),
-        },
-        Task::Syncing(it) => match it.read() {
-            Some((version, _)) => format!("{} version {version}", stage(it)),
-            None => stage(it),
-        },
-        Task::Begun(_) | Task::Accessing { .. } => "begun".to_owned(),
+        _ => format!("then {}", next_step(task)),
     }
-}
-
-/// Returns the name of a task's private stage, which its `Debug` text `Task(Stage ...)` reveals.
-fn stage(task: &impl Debug) -> String {
-    let text = format!("{task:?}");
-    let name = text.split(['(', ')', ' ']).nth(1).unwrap_or_default();
-    let spaced = name
-        .replace("LateR", "late, r")
-        .replace("UpToDate", "up to date at");
-    spaced.replace("TakingO", "taking o").to_lowercase()
 }
 
 /// Returns the newest value of each of the catalog's records.

@@ -10,6 +10,8 @@ use concord_catalog::{Store as _, Task, keys};
 use serde::Serialize;
 
 use super::{CLIENTS, Cluster, feed};
+use crate::catalog::steps::{tell_read, tell_submission};
+use crate::story;
 
 /// A wrong way to commit a client's save or split.
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +46,23 @@ impl PendingWrite {
             (u64::MAX, CommitAt::Exactly(_)) => "timestamp announced",
             (u64::MAX, CommitAt::After(_)) => "conflicts checked",
             _ => "timestamp chosen",
+        }
+    }
+
+    /// Reports the first step, which writes no record.
+    pub(super) fn tell(self, node: u8) {
+        match (self.start_ts, self.at) {
+            (u64::MAX, CommitAt::Exactly(ts)) => {
+                tell_submission(node, &format_args!("timestamp {ts}"));
+                story::outcome(&format_args!(
+                    "finds none, and raises the store's timestamp to {ts}"
+                ));
+            }
+            (_, CommitAt::Exactly(ts)) => tell_read(node, &format_args!("next timestamp {ts}")),
+            _ => {
+                tell_read(node, &"no conflict");
+                story::outcome(&"and finds none");
+            }
         }
     }
 }

@@ -12,27 +12,77 @@ use super::properties::properties;
 use super::workload::{Client, Edit, Write};
 use super::{Nodes, variants};
 
-/// Returns the models of nodes that share one store.
-pub fn models() -> Vec<Precompiled<impl Checkable>> {
-    let model = |name, build: fn(Budget) -> Nodes, variants| {
+/// Returns the models of nodes that share one store, each with its summary.
+pub fn models() -> Vec<(&'static str, Precompiled<impl Checkable>)> {
+    let model = |name, summary, build: fn(Budget) -> Nodes, variants| {
         let check = move |budget| {
             Check::precompiled(build(budget))
                 .memoize()
                 .documented(properties)
         };
-        Precompiled::new(name, check, variants)
+        (summary, Precompiled::new(name, check, variants))
     };
     vec![
-        model("catalog/clean_up", clean_up, Vec::new()),
-        model("catalog/tables", tables, variants::tables()),
-        model("catalog/foreign_deltas", foreign_deltas, Vec::new()),
-        model("catalog/delta_rollbacks", delta_rollbacks, Vec::new()),
-        model("catalog/rollbacks", rollbacks, Vec::new()),
-        model("catalog/deltas", deltas, variants::deltas()),
-        model("catalog/saves", saves, variants::saves()),
-        model("catalog/histories", histories, variants::histories()),
-        model("catalog/bootstraps", bootstraps, Vec::new()),
-        model("catalog/permissive", permissive, Vec::new()),
+        model(
+            "catalog/clean_up",
+            "Checks the current core: a save deletes only a limited number of old deltas.",
+            clean_up,
+            Vec::new(),
+        ),
+        model(
+            "catalog/tables",
+            "Checks the current core: saves with overlapping routes or retired ids are refused.",
+            tables,
+            variants::tables(),
+        ),
+        model(
+            "catalog/foreign_deltas",
+            "Checks the current core: an engine recovers from a missing delta and from a route of its own.",
+            foreign_deltas,
+            Vec::new(),
+        ),
+        model(
+            "catalog/delta_rollbacks",
+            "Checks the current core: engines that sync by deltas follow a restored store.",
+            delta_rollbacks,
+            Vec::new(),
+        ),
+        model(
+            "catalog/rollbacks",
+            "Checks the current core: engines that sync by snapshots follow a restored store.",
+            rollbacks,
+            Vec::new(),
+        ),
+        model(
+            "catalog/deltas",
+            "Checks the current core: the delta log stays complete under concurrent saves, splits and a crash.",
+            deltas,
+            variants::deltas(),
+        ),
+        model(
+            "catalog/saves",
+            "Checks the current core: concurrent saves and splits lose no change, even with a crash.",
+            saves,
+            variants::saves(),
+        ),
+        model(
+            "catalog/histories",
+            "Checks the current core: concurrent saves and snapshots are linearizable.",
+            histories,
+            variants::histories(),
+        ),
+        model(
+            "catalog/bootstraps",
+            "Checks the current core: nodes that start on an empty store agree on its first table.",
+            bootstraps,
+            Vec::new(),
+        ),
+        model(
+            "catalog/permissive",
+            "Checks the current core: the guarantees that remain if saves may overlap routes, as upstream's do.",
+            permissive,
+            Vec::new(),
+        ),
     ]
 }
 
@@ -66,7 +116,7 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Catalog>> {
         Check::precompiled(model)
             .parameter_fn("nodes", |model| model.defaults.len() as u64, set_nodes)
             .parameter_fn("edits", |model| model.clients.len() as u64, set_edits)
-            .restriction("the nodes have bootstrapped at the start, and have strict settings with the delta log")
+            .restriction("all nodes have loaded the catalog at the start, refuse overlapping routes and reused ids, and keep a log of the changes")
     };
     Precompiled::new("catalog/search", check, Vec::new())
 }

@@ -14,7 +14,7 @@ use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 
 use crate::catalog::display;
 use crate::catalog::oracle::{is_disjoint, owner_in};
-use crate::violation::{braced, describe};
+use crate::violation::{braced, describe, joined};
 
 use super::oracle::{Op, Raw, Ret, Sequential};
 use super::state::State;
@@ -237,16 +237,16 @@ impl History {
             self,
             VersionStep,
             after.version != before.version + 1,
-            "a commit takes the catalog from version {} to {}, expected {}",
+            "the commit after version {} should be version {}, but the store has version {}",
             before.version,
-            after.version,
-            before.version + 1
+            before.version + 1,
+            after.version
         );
         wrong!(
             self,
             CommitTs,
             ts <= *self.last_ts,
-            "version {} commits at timestamp {ts}, but timestamp {} was already committed",
+            "version {} should commit after the store's timestamp {}, but commits at timestamp {ts}",
             after.version,
             *self.last_ts
         );
@@ -258,16 +258,16 @@ impl History {
             self,
             LostSave,
             expected != before.version || base != old,
-            "a table built from version {expected} {} overwrites version {} {}",
-            display::table(base),
+            "version {} {} is lost: a change of version {expected} {} should be refused, but overwrites it",
             before.version,
-            display::table(old)
+            display::table(old),
+            display::table(base)
         );
         wrong!(
             self,
             EmptySeed,
             intent.is_none() && new.is_empty(),
-            "a bootstrap saves version {} without routes",
+            "the bootstrap should leave the catalog unwritten, but saves version {} without routes",
             after.version
         );
         if intent.is_some_and(|intent| intent.splits) {
@@ -277,7 +277,7 @@ impl History {
                     self,
                     Coverage,
                     was != is,
-                    "a split moves key {} from {} to {}",
+                    "the split should leave key {} with {}, but gives it to {}",
                     display::key(key),
                     display::owner(was),
                     display::owner(is)
@@ -289,7 +289,7 @@ impl History {
             self,
             Overlap,
             !is_disjoint(new),
-            "version {} is committed with overlapping routes: {}",
+            "version {} should be refused because its routes overlap, but the store commits {}",
             after.version,
             display::table(new)
         );
@@ -313,9 +313,13 @@ impl History {
             self,
             ReusedId,
             came & *self.ids != 0,
-            "version {} brings back the retired ids {} in {}",
+            "version {} should be refused because it reuses the retired ids {}, but the store commits {}",
             after.version,
-            braced((0..64).filter(|id| (came & *self.ids) >> id & 1 == 1)),
+            braced(
+                (0..64)
+                    .filter(|id| (came & *self.ids) >> id & 1 == 1)
+                    .map(|id| format!("#{id}"))
+            ),
             display::table(new)
         );
         *self.ids |= came;
@@ -326,7 +330,7 @@ impl History {
             self,
             Counter,
             fell || counter < largest,
-            "the next id is {counter} after version {}, expected at least {}",
+            "after version {}, the next route id should be at least {}, but is {counter}",
             after.version,
             largest.max(before.next_id.unwrap_or(0))
         );
@@ -344,16 +348,17 @@ impl History {
             self,
             DeltaGap,
             floor == 0,
-            "the catalog is at version {}, but its delta log has no floor",
+            "the store has version {}, but its delta log does not record its oldest version",
             after.version
         );
         wrong!(
             self,
             DeltaGap,
             versions().any(is_missing),
-            "the delta log must cover versions {:?}, but lacks {}",
-            versions(),
-            braced(versions().filter(|version| is_missing(*version)))
+            "the delta log should have a delta for each version from {} to {}, but lacks that of version {}",
+            versions().start(),
+            after.version,
+            joined(versions().filter(|version| is_missing(*version)), ", ")
         );
         let Some(record) = get(store, &keys::delta(after.version)) else {
             return;
@@ -379,7 +384,7 @@ impl History {
             self,
             Delta,
             table != new,
-            "the delta of version {} yields {}, but that version is {}",
+            "the delta of version {} yields {}, but that version was committed with {}",
             after.version,
             display::table(&table),
             display::table(&new)
@@ -393,7 +398,7 @@ impl History {
             self,
             TornSnapshot,
             table != routes,
-            "a snapshot returns version {version} with {}, but that version is {}",
+            "the client reads version {version} with the routes {}, but that version was committed with {}",
             display::table(routes),
             display::table(table)
         );
@@ -414,7 +419,7 @@ impl History {
             self,
             EngineVersion,
             version.is_some_and(|is| is < was),
-            "the engine of {} falls from version {was} to {}",
+            "{} should stay at version {was} or later, but falls to version {}",
             letter(node),
             version.unwrap_or(0)
         );

@@ -21,13 +21,15 @@ use concord_catalog::task::Returned;
 use concord_catalog::{Call, Error, RouteState, Settings, Store as _, Task};
 use concord_checker::cluster::letter;
 use concord_checker::processes::{Part, Parts, Processes};
-use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Mark, safety};
+use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Lane, Mark, MarkKind, safety};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
-use crate::catalog::display::{table as table_text, view};
+use crate::catalog::display::table as table_text;
+use crate::catalog::steps::{STORE, tell_step};
 use crate::predicates::{possible_kinds, requested};
 use crate::rounds::Rounds;
+use crate::story;
 
 use driver_bug::{DriverBug, PendingWrite};
 use history::{History, Intent, Met, wrong};
@@ -206,16 +208,19 @@ impl Nodes {
                 next.history.note_met(Met::WriteWithin, is_within);
                 feed(next, Input::Store(call));
                 next.history.foreign(&next.core);
+                story::event(MarkKind::Write, &STORE);
             }
             Action::Checkpoint => {
                 (self.rollbacks > 0 && next.core.checkpoint().is_none()).then_some(())?;
                 feed(next, Input::Store(StoreCall::Checkpoint));
+                story::event(MarkKind::Local, &STORE);
             }
             Action::Rollback => {
                 next.core.checkpoint()?;
                 *next.rollbacks = next.rollbacks.checked_sub(1)?;
                 feed(next, Input::Store(StoreCall::Rollback));
                 next.history.rolled_back(&next.core);
+                story::event(MarkKind::Fault, &STORE);
             }
             Action::Register => {
                 *next.registrations = next.registrations.checked_sub(1)?;
@@ -231,6 +236,7 @@ impl Nodes {
                         group,
                     },
                 );
+                story::event(MarkKind::Local, &letter(0));
             }
         }
         Some(())
@@ -272,6 +278,7 @@ impl Nodes {
                 threshold: 0,
             },
         );
+        story::event(MarkKind::Start, &letter(node));
         Some(())
     }
 
@@ -281,6 +288,7 @@ impl Nodes {
         *next.crashes = next.crashes.checked_sub(1)?;
         next.history.note_met(Met::CrashWithin, is_within);
         feed(next, Input::Crash { node });
+        story::event(MarkKind::Crash, &letter(node));
         next.history.engine(node, None);
         *next.failing &= !(1 << node);
         for (index, (spec, client)) in (0..).zip(self.clients.iter().zip(&mut next.clients)) {
@@ -336,6 +344,13 @@ impl Nodes {
             Some(Output::Done { result, .. }) => Some(result),
             _ => None,
         };
+        if story::is_told() {
+            let after = next.core.node(node)?.tasks.get(&task);
+            match client.and_then(|client| next.clients[usize::from(client)].pending) {
+                Some(pending) => pending.tell(node),
+                None => tell_step(node, &before, after, result.as_ref()),
+            }
+        }
         if let Some(result) = result {
             match client {
                 Some(client) => self.called(next, &mut history, client, (&before, engine), result),
@@ -399,7 +414,7 @@ impl Nodes {
                 history,
                 DurableSplit,
                 true,
-                "the split is durable (the catalog is at version {}), but the call fails: {error}",
+                "the store has committed the split and is at version {}, so the call should succeed, but it fails: {error}",
                 history.last.version
             ),
             _ if matches!(before, Task::Adopting(..)) => history.note_met(Met::SplitFailed, true),
@@ -409,7 +424,7 @@ impl Nodes {
                     history,
                     LostSave,
                     alone,
-                    "an edit of version {0} is refused although the catalog is still at version {0}: {error}",
+                    "the store is still at version {0}, so a change of version {0} should succeed, but it is refused: {error}",
                     history.last.version
                 );
                 history.note_met(Met::Refused, true);
@@ -469,7 +484,7 @@ fn unreadable(history: &mut History, error: &Error) {
         history,
         Unreadable,
         true,
-        "the catalog at version {} cannot be read: {error}",
+        "the store has version {}, but reading it fails: {error}",
         history.last.version
     );
 }
@@ -496,7 +511,7 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
                 history,
                 Unreadable,
                 *table != routes,
-                "{} bootstraps to version {version} with {}, but that version is {}",
+                "{} bootstraps to version {version} with {}, but that version was committed with {}",
                 letter(node),
                 table_text(&routes),
                 table_text(table)
@@ -507,7 +522,7 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
             history,
             Bootstrap,
             true,
-            "the bootstrap of {} fails instead of adopting version {}: {error}",
+            "{}'s bootstrap should adopt version {}, but it fails: {error}",
             letter(node),
             history.last.version
         ),
@@ -695,23 +710,34 @@ impl Checkable for Nodes {
         self.text(action)
     }
 
+    fn describe_step(&self, state: &Cluster, action: &Action) -> Option<String> {
+        let text = self.text_in(state, *action);
+        let text = text.unwrap_or_else(|| self.text(action));
+        Some(story::step_text(self, state, *action, text))
+    }
+
     fn displayed(&self, state: &Cluster) -> serde_json::Value {
         display::cluster(self, state)
     }
 
     fn views(&self, state: &Cluster) -> Vec<(String, String)> {
-        let views = (0..self.defaults.len() as u8).map(|node| {
-            let running = state.core.node(node).map(|it| view(&it.engine));
-            (
-                letter(node).to_string(),
-                running.unwrap_or_else(|| "stopped".to_owned()),
-            )
-        });
-        views.collect()
+        display::views(self, state)
     }
 
-    fn mark(&self, action: &Action) -> Option<Mark> {
-        Some(self.shown(action))
+    fn lanes(&self, initial: &Cluster) -> Vec<Lane> {
+        let nodes = (0..self.defaults.len() as u8).map(|node| Lane {
+            name: letter(node).to_string(),
+            runs: initial.core.node(node).is_some(),
+        });
+        let mut lanes = Vec::from_iter(nodes);
+        // Every arrow ends at the store, so the fewest cross a lane if it comes second.
+        let name = STORE.to_owned();
+        lanes.insert(1, Lane { name, runs: true });
+        lanes
+    }
+
+    fn marks(&self, states: &[Cluster], actions: &[Action]) -> Vec<Vec<Mark>> {
+        story::marks(self, states, actions)
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {

@@ -243,7 +243,10 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
             .witness("lost_against_another")
             .explains_path(|model, states, actions| {
                 let calls = of_steps(LINEARIZABLE, model, states, actions);
-                format!("no sequential order explains: {}", calls.join("; "))
+                format!(
+                    "no order of atomic calls gives these results: {}",
+                    calls.join("; ")
+                )
             }),
         always!("engine_follows_store", engines_follow)
             .stated(
@@ -381,10 +384,10 @@ fn has_converged(model: &Nodes, state: &Cluster) -> bool {
         let version = state.core.node(node).map(|node| node.engine.version());
         holds!(
             version.is_some_and(|version| version == state.history.last.version),
-            "the catalog is at version {}, but {} {}",
-            state.history.last.version,
+            "{} should reach the store's version {}, but {}",
             letter(node),
-            version.map_or("is stopped".to_owned(), |it| format!(
+            state.history.last.version,
+            version.map_or("stays down".to_owned(), |it| format!(
                 "stays at version {it}"
             ))
         )
@@ -415,7 +418,7 @@ fn is_disjoint(_: &Nodes, state: &Cluster) -> bool {
     let in_engine = |(name, engine): (char, &Engine)| {
         holds!(
             is_engine_disjoint(engine.routes()),
-            "the engine of {name} has overlapping routes: {}",
+            "the routes of {name} should be disjoint, but it has {}",
             display::view(engine)
         )
     };
@@ -429,13 +432,13 @@ fn has_single_owners(_: &Nodes, state: &Cluster) -> bool {
         let owns = |route: &&Route| contains(&route.start, route.end.as_deref(), key);
         holds!(
             durable.iter().filter(owns).count() <= 1,
-            "key {} has several owners in the durable table {}",
+            "key {} should have one route, but has several in the store: {}",
             display::key(key),
             display::table(durable)
         ) && named_engines(state).all(|(name, engine)| {
             holds!(
                 engine.intersecting(key, Some(&after)).count() <= 1,
-                "key {} has several owners in the engine of {name}: {}",
+                "key {} should have one route, but has several at {name}: {}",
                 display::key(key),
                 display::view(engine)
             )
@@ -451,7 +454,7 @@ fn engines_mirror(_: &Nodes, state: &Cluster) -> bool {
                 .history
                 .table(version)
                 .is_some_and(|table| mirrors(engine, table)),
-            "{name} has {}, but the durable table of that version is {}",
+            "{name} has {}, but that version was committed with {}",
             display::view(engine),
             committed(state, version)
         ),
@@ -512,7 +515,7 @@ fn history_matches(_: &Nodes, state: &Cluster) -> bool {
             });
             holds!(
                 matches,
-                "{name} remembers version {version} as {}, but the durable table was {}",
+                "{name} remembers version {version} as {}, but that version was committed with {}",
                 display::engine_table(table.routes.iter()),
                 committed(state, version)
             )
@@ -534,6 +537,6 @@ fn is_bounded(model: &Nodes, state: &Cluster) -> bool {
     let count = most_mutations(model, state);
     holds!(
         count <= MAX_MUTATIONS,
-        "a save has {count} mutations, expected at most {MAX_MUTATIONS}"
+        "the save should change at most {MAX_MUTATIONS} records, but changes {count}"
     )
 }

@@ -1,22 +1,22 @@
 //! Formats the actions and bounds of the nodes models.
 
-use concord_catalog::{Admission, Level};
+use concord_catalog::{Admission, Level, Store as _, durable};
 use concord_checker::cluster::letter;
-use concord_search::model::{Bounds, Mark, MarkKind};
+use concord_search::model::Bounds;
+use stateright::Model as _;
 
+use super::driver_bug::{DriverBug, Phase};
 use super::workload::{Client, Edit};
-use super::{Action, CLIENTS, Nodes, Stage};
+use super::{Action, BOOTSTRAP, CLIENTS, Cluster, Nodes, SYNC, Stage};
+use crate::catalog::steps::{change_name, next_step};
 
 impl Nodes {
     pub(super) fn text(&self, action: &Action) -> String {
         match *action {
-            Action::Start(at) => format!("node {} starts", letter(at)),
-            Action::Crash(at) => format!("node {} crashes", letter(at)),
-            Action::Bootstrap(at) => format!(
-                "node {} begins to bootstrap: it reads the version",
-                letter(at)
-            ),
-            Action::Tick(at) => format!("the watcher of {} begins to sync", letter(at)),
+            Action::Start(node) => format!("{} starts", letter(node)),
+            Action::Crash(node) => format!("{} crashes", letter(node)),
+            Action::Bootstrap(node) => format!("{} begins to bootstrap", letter(node)),
+            Action::Tick(node) => format!("{} begins to sync", task_name(node, SYNC)),
             Action::Read(client) => format!("{} reads the version", self.client(client)),
             Action::Edit(client, at) => {
                 let edit = self.clients.get(usize::from(client));
@@ -27,57 +27,70 @@ impl Nodes {
                     edit.map_or_else(String::new, |edit| text(*edit))
                 )
             }
-            Action::Step(at, _, Stage::Bootstrap) => {
-                format!("the bootstrap of {} continues", letter(at))
-            }
-            Action::Step(at, _, Stage::Sync) => format!("the sync of {} continues", letter(at)),
-            Action::Step(_, task, stage) => {
+            Action::Step(node, task, stage) => {
                 let does = match stage {
-                    Stage::Commit => "writes",
-                    Stage::Adopt => "applies the split to its engine",
-                    _ => "reads the routes",
+                    Stage::Routes => "reads the routes",
+                    Stage::Commit => "submits its change",
+                    Stage::Adopt => "loads its split",
+                    Stage::Bootstrap | Stage::Sync => "continues",
                 };
-                format!("{} {does}", self.client(task.saturating_sub(CLIENTS)))
+                format!("{} {does}", task_name(node, task))
             }
             Action::Write(at) => match self.writes.get(usize::from(at)) {
-                Some(write) => write.text().to_owned(),
-                None => "a foreign writer writes".to_owned(),
+                Some(write) => format!("store commits {}", write.text()),
+                None => "store commits a foreign write".to_owned(),
             },
-            Action::Checkpoint => "a checkpoint of the store is taken".to_owned(),
-            Action::Rollback => "the store is rolled back to the checkpoint".to_owned(),
-            Action::Register => format!("a route is registered on {}", letter(0)),
+            Action::Checkpoint => "store is backed up".to_owned(),
+            Action::Rollback => "store is restored from its backup".to_owned(),
+            Action::Register => format!("{} registers a route with its engine only", letter(0)),
         }
     }
 
-    /// Returns an action's mark in the sequence diagram. Nodes and the store have lanes, and clients use their node's.
-    pub(super) fn shown(&self, action: &Action) -> Mark {
-        let node = |at: u8| letter(at).to_string();
-        let of = |client: u8| {
-            let client = self.clients.get(usize::from(client));
-            client.map_or_else(|| "store".to_owned(), |client| node(client.node))
-        };
-        let (kind, lane) = match *action {
-            Action::Start(at) => (MarkKind::Start, node(at)),
-            Action::Crash(at) => (MarkKind::Crash, node(at)),
-            Action::Bootstrap(at)
-            | Action::Tick(at)
-            | Action::Step(at, _, Stage::Bootstrap | Stage::Sync) => (MarkKind::Local, node(at)),
-            Action::Read(client) | Action::Edit(client, _) => (MarkKind::Local, of(client)),
-            Action::Step(_, task, Stage::Commit) => {
-                (MarkKind::Write, of(task.saturating_sub(CLIENTS)))
+    /// Describes an action with the versions and the timestamps of a state, if it has any.
+    pub(super) fn text_in(&self, state: &Cluster, action: Action) -> Option<String> {
+        let store = state.core.store();
+        let now = store.last_commit_ts().ok()?;
+        Some(match action {
+            Action::Read(client) => {
+                let version = durable::version(store).ok()?;
+                let client = self.client(client);
+                format!("{client} reads version {version} as of timestamp {now}")
             }
-            Action::Step(_, task, _) => (MarkKind::Local, of(task.saturating_sub(CLIENTS))),
-            Action::Write(_) => (MarkKind::Write, "store".to_owned()),
-            Action::Checkpoint => (MarkKind::Local, "store".to_owned()),
-            Action::Rollback => (MarkKind::Fault, "store".to_owned()),
-            Action::Register => (MarkKind::Local, node(0)),
-        };
-        Mark::new(kind, lane)
+            Action::Edit(..) => format!("{} as of timestamp {now}", self.text(&action)),
+            Action::Write(_) => {
+                let ts = self
+                    .next_state(state, action)?
+                    .core
+                    .store()
+                    .last_commit_ts();
+                format!("{} at timestamp {}", self.text(&action), ts.ok()?)
+            }
+            Action::Step(node, id, stage) => {
+                let task = state.core.node(node)?.tasks.get(&id)?;
+                let does = match self.bug {
+                    Some(DriverBug::Early(phase))
+                        if stage == Stage::Commit
+                            && state.clients[usize::from(id - CLIENTS)].pending.is_none() =>
+                    {
+                        let change = change_name(task);
+                        match phase {
+                            Phase::Timestamp => {
+                                format!("chooses timestamp {} for its {change}", now + 1)
+                            }
+                            _ => format!("checks its {change} for conflicts"),
+                        }
+                    }
+                    _ => next_step(task),
+                };
+                format!("{} {does}", task_name(node, id))
+            }
+            _ => return None,
+        })
     }
 
     fn client(&self, client: u8) -> String {
         match self.clients.get(usize::from(client)) {
-            Some(Client { node, .. }) => format!("client {client} of {}", letter(*node)),
+            Some(Client { node, .. }) => task_name(*node, CLIENTS + client),
             None => format!("client {client}"),
         }
     }
@@ -109,14 +122,23 @@ impl Nodes {
     }
 }
 
+fn task_name(node: u8, task: u8) -> String {
+    let node = letter(node);
+    match task {
+        BOOTSTRAP => format!("{node}'s bootstrap"),
+        SYNC => format!("{node}'s watcher"),
+        _ => format!("{node}'s client {}", task - CLIENTS),
+    }
+}
+
 fn text(edit: Edit) -> String {
     match edit {
         Edit::Read => "nothing".to_owned(),
-        Edit::Move(key, group) => format!("a save: \"{key}\" to group {group}"),
-        Edit::Fence(key) => format!("a save: \"{key}\" write-fenced"),
-        Edit::Split(key) => format!("a split at \"{key}\""),
-        Edit::Merge => "a save: one route for all keys".to_owned(),
-        Edit::Revive => "a save: a route with a low id".to_owned(),
-        Edit::Overlap => "a save: overlapping routes".to_owned(),
+        Edit::Move(key, group) => format!("a save that moves key \"{key}\" to group {group}"),
+        Edit::Fence(key) => format!("a save that write-fences key \"{key}\""),
+        Edit::Split(key) => format!("a split at key \"{key}\""),
+        Edit::Merge => "a save of one route for all keys".to_owned(),
+        Edit::Revive => "a save of two routes with low ids".to_owned(),
+        Edit::Overlap => "a save of overlapping routes".to_owned(),
     }
 }

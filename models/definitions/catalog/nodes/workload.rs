@@ -97,10 +97,12 @@ impl Write {
         }
     }
 
-    pub(super) const fn text(self) -> &'static str {
+    pub(super) fn text(self) -> String {
         match self {
-            Self::User => "a user writes",
-            Self::Version(_) => "a foreign writer raises the version without a delta",
+            Self::User => "a write outside the catalog".to_owned(),
+            Self::Version(by) => {
+                format!("a foreign write that raises the version by {by} without a delta")
+            }
         }
     }
 }

@@ -97,30 +97,30 @@ pub(super) enum Fault {
 }
 
 impl Action {
-    /// Returns the kind and the description, without the node.
+    /// Returns the kind and the description, without the node. The kind also selects the generated arguments.
     pub(super) fn labels(self) -> (&'static str, &'static str) {
         match self {
-            Action::Reseed(_) => ("reseed", "the generator of arguments gets a new seed"),
+            Action::Reseed(_) => ("reseed", "later calls get other arguments"),
             Action::Edit(edit) => match edit {
-                Edit::Change => ("edit", "the draft changes a field of a route"),
-                Edit::Divide => ("edit", "the draft divides a route"),
-                Edit::Merge => ("edit", "the draft merges routes"),
-                Edit::Resize => ("edit", "the draft moves a boundary"),
-                Edit::Remove => ("edit", "the draft removes routes"),
-                Edit::Overlap => ("spoil", "the draft extends or copies a route"),
-                Edit::Invalidate => ("spoil", "the draft gets an invalid field"),
+                Edit::Change => ("edit", "client changes a field of a route in its draft"),
+                Edit::Divide => ("edit", "client divides a route in its draft"),
+                Edit::Merge => ("edit", "client merges routes in its draft"),
+                Edit::Resize => ("edit", "client moves a boundary in its draft"),
+                Edit::Remove => ("edit", "client removes routes from its draft"),
+                Edit::Overlap => ("spoil", "client extends or copies a route in its draft"),
+                Edit::Invalidate => ("spoil", "client makes a field of its draft invalid"),
             },
             Action::Node(_, event) => match event {
                 Event::Start => ("start", "starts"),
                 Event::Crash => ("crash", "crashes"),
-                Event::Step(_) => ("step", "takes a step of task"),
+                Event::Step(_) => ("step", "continues its task"),
                 Event::Save => ("save", "prepares a save of the draft"),
                 Event::Split => ("split", "prepares a split"),
                 Event::Sync => ("sync", "begins a sync"),
                 Event::Access => ("access", "counts an access"),
                 Event::Bootstrap => ("bootstrap", "begins a bootstrap"),
                 Event::Snapshot => ("snapshot", "begins to read a snapshot"),
-                Event::Tick => ("tick", "runs a whole sync"),
+                Event::Tick => ("tick", "syncs"),
                 Event::Burst => (
                     "burst",
                     "splits routes before and after a series of commits",
@@ -132,29 +132,36 @@ impl Action {
                 ),
                 Event::Register => ("register", "registers a route with its engine only"),
             },
-            Action::Fault(Fault::Failure) => ("store_fault", "a coming store call will fail"),
-            Action::Fault(Fault::AmbiguousCommit) => {
-                ("store_fault", "the next commit will be durable, but fail")
-            }
+            Action::Fault(Fault::Failure) => ("store_fault", "store is set to fail a coming call"),
+            Action::Fault(Fault::AmbiguousCommit) => (
+                "store_fault",
+                "store is set to report an error after its next commit",
+            ),
             Action::Fault(Fault::Race) => (
                 "store_fault",
-                "another writer will commit before a coming store call",
+                "store is set to let another writer commit before a coming call",
             ),
             Action::Read => (
                 "read",
-                "a client reads the store, the catalog and the delta log",
+                "client reads the store, the catalog and the delta log",
             ),
-            Action::Index => ("index", "an index of generated keys is searched"),
-            Action::Write => ("write", "a client writes keys outside the catalog"),
-            Action::Compact => ("compact", "the store is compacted"),
-            Action::Checkpoint => ("checkpoint", "the store is backed up"),
-            Action::RollBack => ("roll_back", "the store is restored from its backup"),
+            Action::Index => ("index", "client searches an index of keys"),
+            Action::Write => ("write", "client writes keys outside the catalog"),
+            Action::Compact => ("compact", "store is compacted"),
+            Action::Checkpoint => ("checkpoint", "store is backed up"),
+            Action::RollBack => ("roll_back", "store is restored from its backup"),
             Action::SkipVersions => (
                 "skip_versions",
-                "a foreign writer raises the version without a delta",
+                "store gets a foreign write that raises the version without a delta",
             ),
-            Action::Damage => ("damage", "a foreign writer changes a record of the catalog"),
-            Action::Repair => ("repair", "the changed record is restored"),
+            Action::Damage => (
+                "damage",
+                "store gets a foreign write that changes a record of the catalog",
+            ),
+            Action::Repair => (
+                "repair",
+                "store gets the original of the changed record back",
+            ),
         }
     }
 }
@@ -165,6 +172,7 @@ impl Display for Action {
         match *self {
             Action::Node(node, Event::Step(task)) => write!(f, "{} {text} {task}", letter(node)),
             Action::Node(node, _) => write!(f, "{} {text}", letter(node)),
+            Action::Reseed(digit) => write!(f, "{text} (choice {digit})"),
             _ => f.write_str(text),
         }
     }

@@ -10,6 +10,7 @@ use concord_catalog::engine::EngineRoute;
 use concord_catalog::machine::{Input, Output, State};
 use concord_catalog::{Admission, Call, Engine, Level, Route, Settings, Task};
 use concord_checker::cluster::letter;
+use concord_search::model::MarkKind;
 use concord_search::readable;
 use serde_json::Value;
 
@@ -24,8 +25,13 @@ use super::reference::store::{PlainStore, Record};
 use super::reference::task::Stage;
 use super::summary::KnownTable;
 use crate::catalog::display;
+use crate::catalog::steps::{STORE, call_text, next_step};
+use crate::story;
 use crate::view::Tally;
 use crate::world::{Audience, Witnessed, require};
+
+/// The lane of the client that drafts tables, and that uses the store directly.
+pub(super) const CLIENT: &str = "client";
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Config {
@@ -193,26 +199,49 @@ impl Cluster {
         }
     }
 
-    pub(super) fn step(&mut self, action: Action) -> Checked {
-        self.witnessed = Witnessed::default();
+    fn generator(&self, action: Action) -> Generator {
         let node = if let Action::Node(node, _) = action {
             node
         } else {
             0
         };
-        let random = &mut Generator::new(self.seed, action.labels().0.bytes().chain([node]));
+        Generator::new(self.seed, action.labels().0.bytes().chain([node]))
+    }
+
+    /// Describes the step of a task, with the arguments of its call.
+    pub(super) fn describe(&self, action: Action) -> Option<String> {
+        let Action::Node(node, event) = action else {
+            return None;
+        };
+        let (task, does) = match event {
+            Event::Step(task) => (task, next_step(self.task(node, task)?)),
+            _ => {
+                let call = self.call(event, &mut self.generator(action))?;
+                (self.free_tasks(node).next()?, next_step(&Task::new(call)))
+            }
+        };
+        Some(format!("{}'s task {task} {does}", letter(node)))
+    }
+
+    pub(super) fn step(&mut self, action: Action) -> Checked {
+        self.witnessed = Witnessed::default();
+        let random = &mut self.generator(action);
         match action {
             Action::Reseed(digit) => self.seed = (self.seed & 0o777) << 3 | u16::from(digit),
-            Action::Edit(edit) => self.draft.push((edit, self.seed)),
-            Action::Node(node, event) => self.node_step(node, event, random)?,
-            Action::Fault(fault) => {
-                self.fault = Some(PendingFault {
-                    fault,
-                    reads: random.below(8),
-                })
+            Action::Edit(edit) => {
+                story::event(MarkKind::Local, &CLIENT);
+                self.draft.push((edit, self.seed));
             }
-            Action::Read => self.read(random)?,
-            Action::Index => search_index(&random.similar_keys(), random)?,
+            Action::Node(node, event) => self.node_step(node, event, random)?,
+            Action::Fault(fault) => self.arm(fault, random.below(8)),
+            Action::Read => {
+                story::at_once(MarkKind::Answer, &STORE, &CLIENT, &"records");
+                self.read(random)?;
+            }
+            Action::Index => {
+                story::event(MarkKind::Local, &CLIENT);
+                search_index(&random.similar_keys(), random)?;
+            }
             Action::Write => self.write_user_keys(random)?,
             Action::Compact => self.compact(random)?,
             Action::Checkpoint => self.checkpoint()?,
@@ -230,7 +259,68 @@ impl Cluster {
         Ok(())
     }
 
+    /// Lets a fault happen after this many reads of the store.
+    pub(super) fn arm(&mut self, fault: Fault, reads: usize) {
+        story::event(MarkKind::Local, &STORE);
+        self.fault = Some(PendingFault { fault, reads });
+    }
+
     fn node_step(&mut self, node: u8, event: Event, random: &mut Generator) -> Checked {
+        if let Some(call) = self.call(event, random) {
+            if event == Event::Save {
+                self.draft.clear();
+            }
+            return self.begin(node, call, random);
+        }
+        match event {
+            Event::Start => self.start(node, random),
+            Event::Crash => self.crash(node),
+            Event::Step(task) => self.advance(node, task, random),
+            Event::Tick => self.tick(node),
+            Event::Burst => self.tell_as_one(node, |cluster| cluster.burst(node, random)),
+            Event::Query => {
+                story::event(MarkKind::Local, &letter(node));
+                self.probe_guard(node)?;
+                self.query(node, random)
+            }
+            Event::Offer => {
+                story::event(MarkKind::Local, &letter(node));
+                self.probe_deliveries(node)?;
+                self.offer(node, random)
+            }
+            Event::Register => self.register(node, random),
+            _ => unreachable!("the other events are calls"),
+        }
+    }
+
+    /// Runs a series of calls, and reports only their joint effect, which keeps the drawing small.
+    pub(super) fn tell_as_one(
+        &mut self,
+        node: u8,
+        run: impl FnOnce(&mut Self) -> Checked,
+    ) -> Checked {
+        if !story::is_told() {
+            return run(self);
+        }
+        let last_ts = self.core_ts();
+        let view = |cluster: &Self, at| cluster.core.node(at).map(|it| display::view(&it.engine));
+        let before = Vec::from_iter((0..self.config.nodes).map(|at| view(self, at)));
+        let checked = story::untold(|| run(self));
+        for (at, before) in (0..).zip(before) {
+            if at == node || view(self, at) != before {
+                story::event(MarkKind::Local, &letter(at));
+            }
+        }
+        if self.core_ts() != last_ts {
+            story::event(MarkKind::Write, &STORE);
+            let version = self.table.version;
+            story::outcome(&format_args!("and the store ends at version {version}"));
+        }
+        checked
+    }
+
+    /// Returns the call that an event begins as a task, if any.
+    fn call(&self, event: Event, random: &mut Generator) -> Option<Call> {
         let Snapshot {
             version, routes, ..
         } = &self.table;
@@ -239,24 +329,9 @@ impl Cluster {
         } else {
             *version
         };
-        let call = match event {
-            Event::Start => return self.start(node, random),
-            Event::Crash => return self.crash(node),
-            Event::Step(task) => return self.advance(node, task, random),
-            Event::Tick => return self.tick(node),
-            Event::Burst => return self.burst(node, random),
-            Event::Query => {
-                self.probe_guard(node)?;
-                return self.query(node, random);
-            }
-            Event::Offer => {
-                self.probe_deliveries(node)?;
-                return self.offer(node, random);
-            }
-            Event::Register => return self.register(node, random),
+        Some(match event {
             Event::Save => {
                 let routes = self.drafted(random);
-                self.draft.clear();
                 Call::Save { expected, routes }
             }
             Event::Split if random.one_in(4) => {
@@ -277,8 +352,8 @@ impl Cluster {
             },
             Event::Bootstrap => Call::Bootstrap,
             Event::Snapshot => Call::Snapshot,
-        };
-        self.begin(node, call, random)
+            _ => return None,
+        })
     }
 
     /// Returns the newest table with the edits of the draft, out of order.
@@ -308,17 +383,20 @@ impl Cluster {
         );
         if !default_route && has_own_routes {
             for _ in 0..random.below(4) {
-                self.register(node, random)?;
+                // The node's view shows these routes.
+                story::untold(|| self.register(node, random))?;
             }
         }
         // The manual's example starts a watcher without a bootstrap.
         if random.one_in(4) {
             return self.check_engine(node);
         }
+        story::outcome(&"and its task 0 begins to bootstrap");
         self.begin(node, Call::Bootstrap, random)
     }
 
     pub(super) fn start_engine(&mut self, node: u8, default_route: bool, threshold: u64) {
+        story::event(MarkKind::Start, &letter(node));
         self.feed(Input::Start {
             node,
             default_route,
@@ -332,6 +410,7 @@ impl Cluster {
     }
 
     pub(super) fn crash(&mut self, node: u8) -> Checked {
+        story::event(MarkKind::Crash, &letter(node));
         self.feed(Input::Crash { node });
         self.nodes[usize::from(node)] = PlainNode::default();
         require!(
@@ -361,6 +440,11 @@ impl Cluster {
         end: Option<Bytes>,
         group: u64,
     ) -> Checked {
+        if story::is_told() {
+            story::event(MarkKind::Local, &letter(node));
+            let range = display::range(&start, end.as_deref());
+            story::outcome(&format_args!("which gives {range} to group {group}"));
+        }
         let before = self.engines(node).0.clone();
         let plain = &mut self.nodes[usize::from(node)];
         plain.engine.register(start.clone(), end.clone(), group);
@@ -406,7 +490,14 @@ impl Cluster {
         };
         match (0..self.config.nodes).find(lags) {
             Some(node) if !self.config.has_hazards() => {
-                Err(format!("{} never reaches version {durable}", letter(node)))
+                let found = match self.core.node(node) {
+                    Some(running) => format!("stays at version {}", running.engine.version()),
+                    None => "stays down".to_owned(),
+                };
+                Err(format!(
+                    "{} should reach the store's version {durable}, but {found}",
+                    letter(node)
+                ))
             }
             _ => Ok(()),
         }
@@ -426,7 +517,6 @@ impl Cluster {
             ("level", (*level).into()),
             ("strict", (*is_strict).into()),
             ("hazards", hazards),
-            ("seed", self.seed.into()),
             ("drafted edits", self.draft.len().into()),
             ("last call", self.last_call.as_ref().map(call_text).into()),
             ("timestamp", store.last_ts.into()),
@@ -457,30 +547,10 @@ impl Cluster {
             state[letter(at).to_string()] = view.into();
             for (task, stage) in node.tasks.iter().enumerate() {
                 if let Some(stage) = stage {
-                    state[format!("task {task} of {}", letter(at))] = stage.text().into();
+                    state[format!("{}'s task {task}", letter(at))] = stage.text().into();
                 }
             }
         }
         state
-    }
-}
-
-fn call_text(call: &Call) -> String {
-    match call {
-        Call::Save { expected, routes } => {
-            format!("save {} on version {expected}", display::table(routes))
-        }
-        Call::Split {
-            expected,
-            route_id,
-            key,
-        } => format!(
-            "split #{route_id} at {} on version {expected}",
-            display::key(key)
-        ),
-        Call::Sync { batch } => format!("sync with batch size {batch}"),
-        Call::Access { key } => format!("access {}", display::key(key)),
-        Call::Bootstrap => "bootstrap".to_owned(),
-        Call::Snapshot => "snapshot".to_owned(),
     }
 }

@@ -5,9 +5,10 @@ use concord_catalog::delta::Delta;
 use concord_catalog::machine::{Input, Output, StoreCall};
 use concord_catalog::store::{Mutation, Op};
 use concord_catalog::{Route, Store as _, durable};
+use concord_search::model::MarkKind;
 
 use super::action::Edit;
-use super::cluster::Cluster;
+use super::cluster::{CLIENT, Cluster};
 use super::generator::Generator;
 use super::properties::{Checked, STORE_MATCHES, compare};
 use super::reference::Outcome;
@@ -15,16 +16,30 @@ use super::reference::catalog::WINDOW;
 use super::reference::store::{
     Content, DELTAS, FLOOR, NEXT_ID, ROUTES, Record, VERSION, mutations, numbered,
 };
+use crate::catalog::steps::STORE;
+use crate::story;
 
 /// Keys outside the catalog. The first two enclose its route records.
 pub(super) const USER_KEYS: &[&[u8]] = &[b"!dist|route", b"!dist|route}", b"", b"k", b"k\0"];
 
 impl Cluster {
     fn call_store(&mut self, call: StoreCall, expected: Outcome) -> Checked {
+        let kind = match call {
+            StoreCall::Checkpoint => MarkKind::Local,
+            StoreCall::Rollback => MarkKind::Fault,
+            _ => MarkKind::Write,
+        };
         let actual = match self.feed(Input::Store(call)) {
             Some(Output::Stored(result)) => result.map_err(|error| error.code()),
             _ => Err("no result"),
         };
+        match actual {
+            Ok(()) => story::event(kind, &STORE),
+            Err(code) => {
+                story::event(MarkKind::Local, &STORE);
+                story::outcome(&format_args!("but the call is refused ({code})"));
+            }
+        }
         compare!(
             STORE_MATCHES,
             actual,
@@ -93,6 +108,7 @@ impl Cluster {
                 },
             });
         }
+        story::at_once(MarkKind::Message, &CLIENT, &STORE, &"other keys");
         if let [record] = &batch[..] {
             return self.put(record.clone(), ts);
         }
@@ -155,10 +171,13 @@ impl Cluster {
     }
 
     pub(super) fn put_version(&mut self, version: u64) -> Checked {
+        story::event(MarkKind::Fault, &STORE);
+        story::outcome(&format_args!("to {version}"));
         self.put(Record::number(VERSION.into(), version), self.next_ts())
     }
 
     pub(super) fn damage(&mut self, random: &mut Generator) -> Checked {
+        story::event(MarkKind::Fault, &STORE);
         let mut record = self.foreign_record(random);
         let next = self.next_ts();
         let key = record.key.clone();
@@ -235,6 +254,7 @@ impl Cluster {
 
     /// Writes the record of a route again, so that it expires with the next commit.
     pub(super) fn expire(&mut self, route: &Route) -> Checked {
+        story::event(MarkKind::Fault, &STORE);
         let ts = self.next_ts();
         let record = Record {
             expire_at: ts.saturating_add(1),

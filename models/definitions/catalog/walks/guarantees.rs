@@ -30,7 +30,7 @@ impl Cluster {
             Some(error) => require!(
                 ENGINE_FOLLOWS,
                 false,
-                "each sync of {} fails: {error}",
+                "{} should follow the store, but each sync fails: {error}",
                 letter(node)
             ),
             None => {}
@@ -41,7 +41,7 @@ impl Cluster {
             ENGINE_FOLLOWS,
             engine.version() == stored.version
                 && keys.all(|key| owner(engine, key) == owner_in(&stored.routes, key)),
-            "a sync leaves {} at {}, but the store has version {} {}",
+            "syncs leave {} at {}, but the store has version {} {}",
             letter(node),
             display::view(engine),
             stored.version,
@@ -101,7 +101,8 @@ impl Cluster {
             LOAD_ACCOUNTING,
             total_load(engine),
             total_load(before) + u64::from(is_counted),
-            "the total load after an access to {key:?}"
+            "the total load after an access to key {}",
+            display::key(key)
         );
         Ok(())
     }
@@ -113,32 +114,48 @@ impl Cluster {
         let load = before.lookup(key).map_or(0, |route| route.load);
         let is_hot = load >= *threshold;
         let has_split = engine.routes().len() != before.routes().len();
-        let change = || {
+        let change = |expected: &str| {
             format!(
-                "an access to {key:?} takes {} from {} to {}",
+                "an access to key {} should {expected}, but takes {} from {} to {}",
+                display::key(key),
                 letter(node),
                 display::view(before),
                 display::view(engine)
             )
         };
-        require!(NO_DOUBLE_SPLIT, is_hot || !has_split, "{}", change());
+        require!(
+            NO_DOUBLE_SPLIT,
+            is_hot || !has_split,
+            "{}",
+            change("split only a hot route")
+        );
 
         let starts_at_key = engine.lookup(key).is_some_and(|route| route.start == key);
         require!(
             SPLIT_DIVIDES_LOAD,
             !has_split || starts_at_key,
             "{}",
-            change()
+            change("split its route only at that key")
         );
 
         let keeps_owners = boundaries(before.routes().iter().chain(engine.routes()))
             .all(|key| owner(engine, key) == owner(before, key));
-        require!(SPLIT_PRESERVES_COVERAGE, keeps_owners, "{}", change());
+        require!(
+            SPLIT_PRESERVES_COVERAGE,
+            keeps_owners,
+            "{}",
+            change("leave each key with its group")
+        );
 
         // A hot route that cannot be split at this key may keep its load, and wait for another key.
         let is_kept = !has_split && total_load(engine) == total_load(before);
         let is_discarded = is_hot && total_load(engine) + load == total_load(before);
-        require!(LOAD_ACCOUNTING, is_kept || is_discarded, "{}", change());
+        require!(
+            LOAD_ACCOUNTING,
+            is_kept || is_discarded,
+            "{}",
+            change("discard only the load of its hot route")
+        );
         self.witnessed.record("hot_route_split", has_split);
         self.witnessed.record("access_overtaken", !is_hot);
         Ok(())
@@ -150,7 +167,7 @@ impl Cluster {
         require!(
             SEED_HAS_ROUTES,
             !stored.is_ok_and(|stored| stored.routes.is_empty()),
-            "the bootstrap of {} saves an empty table",
+            "{}'s bootstrap should leave the catalog unwritten, but saves a table without routes",
             letter(node)
         );
         Ok(())

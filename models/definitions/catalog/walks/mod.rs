@@ -21,12 +21,11 @@ use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 use concord_catalog::{Admission, Level, Settings};
-use concord_checker::cluster::letter;
 use concord_checker::registry::Variant;
-use concord_search::model::{Mark, MarkKind};
 use serde_json::Value;
 
 use crate::comparisons::Recorded;
+use crate::story;
 use crate::view::{Catalog, Events, Observable, Reader};
 use crate::world::walks::{self, PathHash, Sample, Walked};
 use crate::world::{Condition, Requirement, Setup, Size, Witnessed, World};
@@ -86,7 +85,8 @@ impl Execution {
         let mut cluster = Box::new(Cluster::new(self.config));
         for action in &self.actions {
             // Only the last action can be a violation, which its first run has reported.
-            Recorded::run(self.ignores_comparisons, || cluster.step(*action));
+            let step = || story::untold(|| cluster.step(*action));
+            Recorded::run(self.ignores_comparisons, step);
         }
         cluster
     }
@@ -100,7 +100,9 @@ impl Execution {
 
     /// Returns the result of an action, and the cache of the next state.
     fn successor(&self, action: Action, witnessed: &mut Witnessed) -> (Checked, Arc<Mutex<Cache>>) {
-        if let Some(taken) = &self.cache().taken
+        // A cached step would report no events.
+        if !story::is_told()
+            && let Some(taken) = &self.cache().taken
             && taken.action == action
             && let Some(target) = taken.target.upgrade()
         {
@@ -149,7 +151,7 @@ impl World for Execution {
     const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
     const RESTRICTIONS: &'static [&'static str] = &[
         "the store is in memory, and each of its calls is atomic",
-        "the delta log outgrows its window only by skipped versions",
+        "the log of changes gets long enough to drop old entries only if a foreign writer skips versions",
     ];
 
     fn kind(action: &Action) -> &'static str {
@@ -176,20 +178,8 @@ impl World for Execution {
         self.inspect(Cluster::displayed)
     }
 
-    fn mark(action: &Action) -> Option<Mark> {
-        let (kind, participant) = match *action {
-            Action::Node(node, Event::Start) => (MarkKind::Start, letter(node).to_string()),
-            Action::Node(node, Event::Crash) => (MarkKind::Crash, letter(node).to_string()),
-            Action::Node(node, _) => (MarkKind::Local, letter(node).to_string()),
-            Action::Reseed(_) | Action::Edit(_) | Action::Read | Action::Index => {
-                (MarkKind::Local, "client".to_owned())
-            }
-            Action::Fault(_) | Action::Damage | Action::RollBack => {
-                (MarkKind::Fault, "store".to_owned())
-            }
-            _ => (MarkKind::Write, "store".to_owned()),
-        };
-        Some(Mark::new(kind, participant))
+    fn describe(&self, action: &Action) -> Option<String> {
+        self.inspect(|cluster| cluster.describe(*action))
     }
 
     fn read(&self, nodes: &mut Reader<'_, Catalog>) {

@@ -15,6 +15,7 @@ use super::properties::{
 use super::queries::{coded, compare_engines};
 use crate::catalog::display;
 use crate::catalog::oracle::{owner, owner_in};
+use crate::violation::braced;
 use crate::world::require;
 
 impl Cluster {
@@ -69,9 +70,16 @@ impl Cluster {
         require!(
             COMMITS_ARE_GUARDED,
             verdict.is_ok() == may_commit,
-            "{} has {}, and answers {verdict:?} to a commit of {keys:?} in group {group} at {observed:?}",
+            "{} has {}, and should {} a commit of the keys {} by group {group} that has seen {}, but {}",
             letter(node),
-            display::view(engine)
+            display::view(engine),
+            if may_commit { "accept" } else { "refuse" },
+            braced(keys.iter().map(|key| display::key(key))),
+            observed.map_or("no version".to_owned(), |it| format!("version {it}")),
+            verdict.map_or_else(
+                |code| format!("refuses it ({code})"),
+                |()| "accepts it".to_owned()
+            )
         );
         compare!(
             HISTORY_MATCHES,
@@ -117,7 +125,7 @@ impl Cluster {
         require!(
             VERSION_MONOTONE,
             engine.version() >= before,
-            "a late snapshot takes {} from version {before} to {}",
+            "{} should stay at version {before} or later, but a late snapshot takes it to version {}",
             letter(node),
             engine.version()
         );
@@ -143,10 +151,11 @@ impl Cluster {
         require!(
             DELTAS_ACCEPTED,
             result.is_ok() || !follows,
-            "{} has {}, and answers {result:?} to {}",
+            "{} has {}, and should accept {}, but refuses it ({})",
             letter(node),
             display::view(&engine),
-            display::delta(&delta)
+            display::delta(&delta),
+            result.err().unwrap_or_default()
         );
         self.witnessed
             .record("delta_replaced_local_route", follows && has_local_routes);

@@ -201,6 +201,6 @@ pub(super) fn mismatch(
 ) -> Violation {
     Violation::new(
         invariant,
-        format_args!("{name} is {actual:?} instead of {expected:?}"),
+        format_args!("{name} should be {expected:?}, but is {actual:?}"),
     )
 }

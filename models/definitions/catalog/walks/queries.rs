@@ -109,12 +109,13 @@ impl Cluster {
         require!(
             VALID_COMMITS,
             is_disjoint(routes),
-            "the routes of version {version} overlap"
+            "version {version} should be refused because its routes overlap, but the store commits {}",
+            display::table(routes)
         );
         require!(
             VALID_COMMITS,
             first_unused <= self.next_id,
-            "the next id falls to {}",
+            "the next route id should be at least {first_unused}, but is {}",
             self.next_id
         );
         let previous = &self.committed[self.committed.len() - 1];
@@ -123,7 +124,8 @@ impl Cluster {
             require!(
                 VALID_COMMITS,
                 is_allocated || find(previous, id).is_some(),
-                "version {version} did not allocate the new id {id}"
+                "the new route #{id} of version {version} should have an unused id, at least {first_unused} and below {}",
+                self.next_id
             );
         }
         self.committed.push(routes.clone());
@@ -366,18 +368,18 @@ pub(super) fn compare_engines(node: u8, engine: &Engine, plain: &PlainEngine) ->
     require!(
         ENGINE_IS_DISJOINT,
         is_engine_disjoint(engine.routes()),
-        "{} has overlapping or unordered routes: {}",
+        "the routes of {} should be sorted and disjoint, but it has {}",
         letter(node),
         display::view(engine)
     );
     require!(
         ENGINE_MATCHES,
         engine.version() == plain.version && engine.routes() == plain.routes,
-        "{} has {} instead of version {} {}",
+        "{} should have version {} {}, but has {}",
         letter(node),
-        display::view(engine),
         plain.version,
-        display::engine_table(&plain.routes)
+        display::engine_table(&plain.routes),
+        display::view(engine)
     );
     Ok(())
 }

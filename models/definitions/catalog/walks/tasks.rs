@@ -3,12 +3,13 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use concord_catalog::durable::{Step, delta_floor};
+use concord_catalog::durable::{self, Step, delta_floor};
 use concord_catalog::machine::{Input, Node, Output, StateLayout as _};
 use concord_catalog::store::Mutation;
 use concord_catalog::task::Returned;
-use concord_catalog::{Call, Engine, Error, SavePlan, Store as _, Task};
+use concord_catalog::{Call, Engine, Error, Route, SavePlan, Store as _, Task};
 use concord_checker::cluster::letter;
+use concord_search::model::MarkKind;
 
 use super::action::{Edit, Fault};
 use super::cluster::{Cluster, Hazards};
@@ -19,6 +20,11 @@ use super::reference::Outcome;
 use super::reference::engine::HISTORY;
 use super::reference::store::{Record, mutations};
 use super::reference::task::Stage;
+use crate::catalog::display;
+use crate::catalog::steps::{
+    STORE, tell_commit, tell_error, tell_read, tell_step, tell_submission,
+};
+use crate::story;
 use crate::world::{Violation, require};
 
 /// The result of a task, if it has ended.
@@ -58,7 +64,8 @@ impl Cluster {
             .fault
             .is_some_and(|pending| pending.fault == Fault::Race)
         {
-            match self.plan_rival(random)? {
+            let planned = self.plan_rival(random);
+            match planned.inspect_err(|_| story::event(MarkKind::Local, &letter(node)))? {
                 Some(planned) => rival = planned,
                 None => self.fault = None,
             }
@@ -84,7 +91,12 @@ impl Cluster {
             _ => None,
         };
 
+        let told = story::is_told().then(|| current.clone());
         let (actual, effect) = self.advance_core(node, task, rival.mutations);
+        if let Some(before) = told {
+            let tell = || tell_step(node, &before, self.task(node, task), actual.as_ref());
+            tell_with_effect(effect, &tell);
+        }
         let expected = self.advance_reference(node, task, effect, &rival.records);
         // A step that read the store before a restore can install a lost table.
         self.nodes[usize::from(node)].is_synced &= !may_install;
@@ -244,6 +256,9 @@ impl Cluster {
             &self.config.settings,
         );
         *self.slot(node) = Some(running);
+        if story::is_told() {
+            self.tell_call(node, &call, &actual, last_ts);
+        }
 
         let plain = &mut self.nodes[usize::from(node)].engine;
         let expected = Stage::Begin(call.clone()).finish(&mut self.catalog, plain);
@@ -251,6 +266,24 @@ impl Cluster {
         let error = actual.as_ref().err().cloned();
         self.check_step(node, Some(actual), &expected, last_ts)?;
         Ok(error)
+    }
+
+    /// Reports a call that has run as a whole. `last_ts` is the timestamp before it.
+    fn tell_call(&self, node: u8, call: &Call, result: &Result<Returned, Error>, last_ts: u64) {
+        let has_committed = self.core_ts() != last_ts;
+        let version = durable::version(self.core.store()).unwrap_or(0);
+        match (call, result) {
+            (Call::Save { .. }, _) => tell_submission(node, &"save"),
+            (Call::Split { .. }, _) => tell_submission(node, &"split"),
+            (_, Ok(_)) => tell_read(node, &format_args!("version {version}")),
+            (_, Err(_)) => story::event(MarkKind::Local, &letter(node)),
+        }
+        if has_committed {
+            tell_commit(version, self.core_ts());
+        }
+        if let Err(error) = result {
+            tell_error(error, !has_committed);
+        }
     }
 
     pub(super) fn tick(&mut self, node: u8) -> Checked {
@@ -353,10 +386,10 @@ impl Cluster {
         require!(
             CALLS_MATCH,
             actual == expected,
-            "the call of {} {}, but the reference {}",
+            "{}'s call should be {}, but is {}",
             letter(node),
-            ending_text(actual),
-            ending_text(expected)
+            ending_text(expected),
+            ending_text(actual)
         );
         compare!(
             STORE_MATCHES,
@@ -411,10 +444,44 @@ impl Cluster {
     }
 }
 
+/// Reports a fault of the store, in its order with the step that it has struck.
+fn tell_with_effect(effect: Option<Effect>, tell_step: &dyn Fn()) {
+    if effect == Some(Effect::RivalFirst) {
+        story::event(MarkKind::Write, &STORE);
+        story::outcome(&"after a commit of another writer");
+    }
+    tell_step();
+    match effect {
+        None | Some(Effect::RivalFirst) => {}
+        Some(Effect::Failed) => story::event(MarkKind::Fault, &STORE),
+        Some(Effect::FailedAfterCommit) => {
+            story::event(MarkKind::Write, &STORE);
+            story::event(MarkKind::Fault, &STORE);
+            story::outcome(&"although the store commits it");
+        }
+        Some(Effect::RivalSecond) => {
+            story::event(MarkKind::Write, &STORE);
+            story::outcome(&"while another writer commits between two reads");
+        }
+    }
+}
+
 fn ending_text(ending: Option<Outcome<&Returned>>) -> String {
+    let returns = |version, routes: &[Route], ts| {
+        let table = display::table(routes);
+        format!("answered with version {version} {table} at timestamp {ts}")
+    };
     match ending {
-        None => "goes on".to_owned(),
-        Some(Ok(returned)) => format!("returns {returned:?}"),
-        Some(Err(code)) => format!("fails with {code}"),
+        None => "accepted so far".to_owned(),
+        Some(Err(code)) => format!("refused ({code})"),
+        Some(Ok(Returned::Synced | Returned::Accessed)) => "finished".to_owned(),
+        Some(Ok(Returned::Snapshot(read) | Returned::Bootstrapped(read))) => {
+            returns(read.version, &read.routes, read.read_ts)
+        }
+        Some(Ok(Returned::Saved(saved))) => returns(saved.version, &saved.routes, saved.commit_ts),
+        Some(Ok(Returned::Split(split))) => {
+            let halves = [split.left.clone(), split.right.clone()];
+            returns(split.version, &halves, split.commit_ts)
+        }
     }
 }

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use concord_catalog::{Admission, Level, Settings};
 use concord_checker::cluster::letter;
 use concord_checker::registry::Precompiled;
-use concord_search::model::{Checkable, Mark, MarkKind};
+use concord_search::model::{Checkable, MarkKind};
 use concord_search::readable;
 use foldhash::quality::FixedState;
 use serde_json::Value;
@@ -29,13 +29,17 @@ use super::properties::{
     SPLIT_PRESERVES_COVERAGE, UPDATE_IS_LOCAL, VERSION_MONOTONE,
 };
 use super::view;
+use crate::catalog::steps::{STORE, call_text};
 use crate::comparisons::Recorded;
+use crate::story;
 use crate::view::{Catalog, Events, Reader};
 use crate::world::sequences::{self, Sequenced};
 use crate::world::{Audience, Condition, Requirement, Violation, Witnessed, World};
-use op::Op;
+use op::{Op, Request};
 use run::Run;
 use scenes::{Audit, FIRST_LARGE, SCENES, Scene};
+
+const NODES: u8 = 2;
 
 /// Returns the model of small tables, and that of the code that only large tables or long histories reach.
 pub fn models() -> [Precompiled<impl Checkable>; 2] {
@@ -127,17 +131,39 @@ impl Sequence {
             .expect("the core never runs under the lock")
     }
 
-    /// Returns the cluster at the end of the path, even if it differs from its reference.
-    fn cluster(&self) -> Option<Cluster> {
+    /// Returns the run at the end of the path, even if it differs from its reference.
+    fn run(&self) -> Option<Run> {
         let (scene, calls) = self.scene()?;
         let replay = || {
             let base = self.base(scene).ok()?;
             let mut run = Run::new(Cluster::clone(&base));
             // A violation leaves the cluster that a counterexample should show.
             _ = run.take_all(scene.warm_up.iter().chain(calls));
-            Some(run.cluster)
+            Some(run)
         };
         Recorded::run(true, replay).result
+    }
+
+    fn cluster(&self) -> Option<Cluster> {
+        Some(self.run()?.cluster)
+    }
+
+    /// Reports the events of a step alone, because its check also replays the path and audits the result.
+    fn tell(&self, op: Op) {
+        if let Some(mut run) = story::untold(|| self.run()) {
+            Recorded::run(true, || run.take(op));
+            return;
+        }
+        for node in 0..NODES {
+            story::event(MarkKind::Start, &letter(node));
+        }
+        let set_up = Sequence {
+            path: vec![op],
+            ..self.clone()
+        };
+        if story::untold(|| set_up.cluster()).is_some_and(|cluster| cluster.core_ts() > 0) {
+            story::event(MarkKind::Write, &STORE);
+        }
     }
 }
 
@@ -146,7 +172,7 @@ fn set_up(scene: &Scene, level: Level) -> Result<Cluster, Violation> {
         audience: Audience::default(),
         settings: Settings::strict(level),
         admission: Admission::Strict,
-        nodes: 2,
+        nodes: NODES,
         tasks: 8,
         hazards: scene.hazards,
     }));
@@ -199,8 +225,8 @@ impl World for Sequence {
     ];
     const RESTRICTIONS: &'static [&'static str] = &[
         "the store is in memory, and each of its calls is atomic",
-        "two nodes start in one of several scripted scenes, each with its own menus of up to five calls",
-        "the queries after each call use generated keys and timestamps",
+        "two nodes start in one of several prepared situations, and then make up to five calls from lists chosen for it",
+        "the queries that check the result of each call use only a sample of the keys and timestamps",
     ];
 
     fn kind(op: &Op) -> &'static str {
@@ -215,6 +241,10 @@ impl World for Sequence {
     }
 
     fn step(&mut self, op: Op, witnessed: &mut Witnessed) -> Checked {
+        if story::is_told() {
+            self.tell(op);
+            return story::untold(|| self.step(op, witnessed));
+        }
         self.path.push(op);
         let known = self
             .passed()
@@ -247,16 +277,18 @@ impl World for Sequence {
         state
     }
 
-    fn mark(op: &Op) -> Option<Mark> {
-        Some(match op.node() {
-            Some(node) => Mark::new(MarkKind::Local, letter(node).to_string()),
-            None => Mark::new(MarkKind::Write, "store".to_owned()),
-        })
+    fn describe(&self, op: &Op) -> Option<String> {
+        let Op::Run(node, request @ (Request::AnySplit(_) | Request::Generated(..))) = *op else {
+            return None;
+        };
+        let call = call_text(&request.call(&self.cluster()?));
+        Some(format!("{} tries to {call}", letter(node)))
     }
 
     fn read(&self, nodes: &mut Reader<'_, Catalog>) {
-        if let Some(cluster) = self.cluster() {
-            view::read(&cluster, nodes);
+        match self.cluster() {
+            Some(cluster) => view::read(&cluster, nodes),
+            None => (0..NODES).for_each(|node| nodes.engine(node, None)),
         }
     }
 

@@ -267,7 +267,7 @@ impl Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Request::Split(at) => write!(f, "splits {}", position(at)),
-            Request::AnySplit(seed) => write!(f, "tries the generated split {seed}"),
+            Request::AnySplit(seed) => write!(f, "tries a split (case {seed})"),
             Request::Move(at) => write!(f, "moves {} to another group", position(at)),
             Request::Fence(at) => write!(f, "changes the state of {}", position(at)),
             Request::Remove(at) => write!(f, "removes {}", position(at)),
@@ -275,11 +275,11 @@ impl Display for Request {
             Request::Divide(at) => write!(f, "divides {} between two groups", position(at)),
             Request::Generated(edit, seed) => write!(
                 f,
-                "saves the generated draft {seed} ({})",
+                "tries a save (case {seed}, in which the {})",
                 Action::Edit(edit)
             ),
             Request::Table { routes, seed } => {
-                write!(f, "saves the generated table {seed} of {routes} routes")
+                write!(f, "saves a table of {routes} routes (case {seed})")
             }
             Request::Sync(0) => f.write_str("syncs"),
             Request::Sync(batch) => write!(f, "syncs with batch size {batch}"),
@@ -300,13 +300,14 @@ impl Display for Op {
                 let text = SCENES
                     .get(usize::from(scene))
                     .map_or("", |scene| scene.text);
-                write!(f, "set-up at level {}: {text}", 1 + u8::from(has_log))
+                let log = if has_log { "with" } else { "without" };
+                write!(f, "the nodes start {log} a delta log, and are given {text}")
             }
             Op::Start {
                 default_route: true,
                 ..
-            } => f.write_str("starts with the default route"),
-            Op::Start { .. } => f.write_str("starts without routes"),
+            } => f.write_str("crashes and restarts with the default route"),
+            Op::Start { .. } => f.write_str("crashes and restarts without routes"),
             Op::Run(_, request) => write!(f, "{request}"),
             Op::Repeat(_, request, times) => write!(f, "{request}, {times} times"),
             Op::Pause(_, request, steps) => write!(f, "{request}, but pauses after step {steps}"),
@@ -318,24 +319,28 @@ impl Display for Op {
             Op::RegisterRange(_, start, None) => write!(f, "registers the keys from {start} on"),
             Op::Fault(Fault::AmbiguousCommit, _) => Action::Fault(Fault::AmbiguousCommit).fmt(f),
             Op::Fault(fault, reads) => write!(f, "{} (after {reads} reads)", Action::Fault(fault)),
-            Op::Fill => f.write_str("a client writes many keys outside the catalog"),
+            Op::Fill => f.write_str("client writes many keys outside the catalog"),
             Op::Backup => Action::Checkpoint.fmt(f),
             Op::Restore => Action::RollBack.fmt(f),
             Op::Compact => Action::Compact.fmt(f),
             Op::CompactAhead => write!(f, "{} beyond its last commit", Action::Compact),
-            Op::Skip(by) => write!(f, "{}, by {by}", Action::SkipVersions),
-            Op::Write(seed) => write!(f, "{} (seed {seed})", Action::Write),
-            Op::Damage(seed) => write!(f, "{} (seed {seed})", Action::Damage),
+            Op::Skip(by) => write!(f, "{} (by {by})", Action::SkipVersions),
+            Op::Write(seed) => write!(f, "{} (case {seed})", Action::Write),
+            Op::Damage(seed) => write!(f, "{} (case {seed})", Action::Damage),
             Op::Repair => Action::Repair.fmt(f),
-            Op::Expire(at) => write!(f, "a foreign writer lets {} expire", position(at)),
+            Op::Expire(at) => write!(
+                f,
+                "store gets a foreign write that lets {} expire",
+                position(at)
+            ),
             Op::Read => Action::Read.fmt(f),
-            Op::StartWatcher(_) => f.write_str("a shared engine starts"),
-            Op::Watch => f.write_str("the shared engine syncs"),
+            Op::StartWatcher(_) => f.write_str("shared engine starts"),
+            Op::Watch => f.write_str("shared engine syncs"),
             Op::SharedAccess(key, times) => {
-                write!(f, "the shared engine accesses {key}, {times} times")
+                write!(f, "shared engine accesses {key}, {times} times")
             }
             Op::SharedRegister(at) => {
-                write!(f, "the shared engine registers a part of {}", position(at))
+                write!(f, "shared engine registers a part of {}", position(at))
             }
         }
     }

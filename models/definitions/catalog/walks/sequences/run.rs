@@ -2,16 +2,21 @@
 
 use concord_catalog::Call;
 use concord_checker::cluster::letter;
+use concord_search::model::MarkKind;
 
-use super::super::cluster::Cluster;
-use super::super::faulty_store::PendingFault;
+use super::super::cluster::{CLIENT, Cluster};
 use super::super::generator::Generator;
 use super::super::properties::{Checked, ENGINE_FOLLOWS};
 use super::super::queries::search_index;
 use super::op::{Op, Request, inner_range, route_at};
 use super::watcher::Watcher;
+use crate::catalog::steps::STORE;
 use crate::rounds::Rounds;
+use crate::story;
 use crate::world::{Violation, Witnessed};
+
+/// The lane of the [`Watcher`].
+const SHARED: &str = "shared engine";
 
 /// The group of registered routes, which no table has.
 const LOCAL_GROUP: u64 = 9;
@@ -41,7 +46,7 @@ impl Run {
         ops.try_for_each(|op| self.take(*op))
     }
 
-    fn take(&mut self, op: Op) -> Checked {
+    pub(super) fn take(&mut self, op: Op) -> Checked {
         let cluster = &mut self.cluster;
         let generator = |seed: u8| Generator::new(seed.into(), []);
         match op {
@@ -54,13 +59,11 @@ impl Run {
                 cluster.crash(node)?;
                 cluster.start_engine(node, default_route, threshold.into());
             }
-            Op::Run(node, request) => self.request(node, request, usize::MAX)?,
-            Op::Repeat(node, request, times) => {
-                for _ in 0..times {
-                    self.request(node, request, usize::MAX)?;
-                }
-            }
-            Op::Pause(node, request, steps) => self.request(node, request, steps.into())?,
+            Op::Run(node, request) => run_request(cluster, node, request, usize::MAX)?,
+            Op::Repeat(node, request, times) => cluster.tell_as_one(node, |cluster| {
+                (0..times).try_for_each(|_| run_request(cluster, node, request, usize::MAX))
+            })?,
+            Op::Pause(node, request, steps) => run_request(cluster, node, request, steps.into())?,
             Op::Finish => self.finish()?,
             Op::Register(node, at) => {
                 let (start, end) = inner_range(&cluster.table.routes, at);
@@ -72,10 +75,7 @@ impl Run {
                 let end = end.map(|end| end.of(&cluster.table.routes));
                 cluster.update_route(node, start, end, LOCAL_GROUP)?;
             }
-            Op::Fault(fault, reads) => {
-                let reads = reads.into();
-                cluster.fault = Some(PendingFault { fault, reads });
-            }
+            Op::Fault(fault, reads) => cluster.arm(fault, reads.into()),
             Op::Fill => cluster.fill()?,
             Op::Backup => cluster.checkpoint()?,
             Op::Restore => cluster.roll_back()?,
@@ -84,17 +84,22 @@ impl Run {
             Op::Skip(by) => cluster.put_version(cluster.table.version + u64::from(by))?,
             Op::Write(seed) => cluster.write_user_keys(&mut generator(seed))?,
             Op::Read => {
+                story::at_once(MarkKind::Answer, &STORE, &CLIENT, &"records");
                 let random = &mut Generator::new(0, cluster.core_ts().to_le_bytes());
                 (0..READS).try_for_each(|_| cluster.read(random))?;
             }
             Op::Damage(seed) => cluster.damage(&mut generator(seed))?,
             Op::Repair if cluster.original.is_some() => cluster.repair()?,
-            Op::Repair => {}
+            Op::Repair => {
+                story::event(MarkKind::Local, &STORE);
+                story::outcome(&"but no record is changed");
+            }
             Op::Expire(at) => cluster.expire(&route_at(&cluster.table.routes, at))?,
             Op::StartWatcher(threshold) => self.watcher = Some(Watcher::new(cluster, threshold)),
             Op::Watch | Op::SharedAccess(..) | Op::SharedRegister(_) => {
                 let watcher = self.watcher.as_mut().expect("the scene starts it");
                 let routes = &cluster.table.routes;
+                story::event(MarkKind::Local, &SHARED);
                 match op {
                     Op::SharedAccess(key, times) => watcher.access(&key.of(routes), times)?,
                     Op::SharedRegister(at) => {
@@ -105,35 +110,6 @@ impl Run {
                 }
             }
         }
-        Ok(())
-    }
-
-    /// Takes up to this many steps of a request.
-    fn request(&mut self, node: u8, request: Request, steps: usize) -> Checked {
-        let cluster = &mut self.cluster;
-        let call = request.call(cluster);
-        let version = cluster.table.version;
-        // Single steps are slower, but only they meet faults, and have the checks of bootstraps and accesses.
-        let is_plain = !matches!(call, Call::Bootstrap | Call::Access { .. });
-        if is_plain && steps == usize::MAX && cluster.fault.is_none() {
-            cluster.run(node, call)?;
-        } else {
-            let Some(task) = cluster.free_tasks(node).next() else {
-                return Ok(());
-            };
-            cluster.begin(node, call, &mut Generator::new(0, []))?;
-            advance(cluster, node, task, steps - 1)?;
-        }
-
-        let routes = cluster.engines(node).0.routes().len();
-        let (witness, is_reached) = match request {
-            Request::Bootstrap => (
-                "empty_node_waits",
-                steps == usize::MAX && routes == 0 && cluster.table.version == 0,
-            ),
-            _ => ("edit_committed", cluster.table.version > version),
-        };
-        cluster.witnessed.record(witness, is_reached);
         Ok(())
     }
 
@@ -188,6 +164,36 @@ impl Run {
     }
 }
 
+/// Takes up to this many steps of a request.
+fn run_request(cluster: &mut Cluster, node: u8, request: Request, steps: usize) -> Checked {
+    let call = request.call(cluster);
+    let version = cluster.table.version;
+    // Single steps are slower, but only they meet faults, and have the checks of bootstraps and accesses.
+    let is_plain = !matches!(call, Call::Bootstrap | Call::Access { .. });
+    if is_plain && steps == usize::MAX && cluster.fault.is_none() {
+        cluster.run(node, call)?;
+    } else {
+        let Some(task) = cluster.free_tasks(node).next() else {
+            story::event(MarkKind::Local, &letter(node));
+            story::outcome(&"but it has too many paused calls");
+            return Ok(());
+        };
+        cluster.begin(node, call, &mut Generator::new(0, []))?;
+        advance(cluster, node, task, steps - 1)?;
+    }
+
+    let routes = cluster.engines(node).0.routes().len();
+    let (witness, is_reached) = match request {
+        Request::Bootstrap => (
+            "empty_node_waits",
+            steps == usize::MAX && routes == 0 && cluster.table.version == 0,
+        ),
+        _ => ("edit_committed", cluster.table.version > version),
+    };
+    cluster.witnessed.record(witness, is_reached);
+    Ok(())
+}
+
 /// Takes up to this many steps of a task, if it runs.
 fn advance(cluster: &mut Cluster, node: u8, task: u8, steps: usize) -> Checked {
     let mut rounds = Rounds::of("a task");
@@ -217,6 +223,9 @@ fn settle(cluster: &mut Cluster, node: u8) -> Checked {
             return Ok(());
         }
     }
-    let text = format!("each sync changes the engine of {}", letter(node));
+    let text = format!(
+        "{} should come to rest, but each sync changes its table",
+        letter(node)
+    );
     Err(Violation::new(&ENGINE_FOLLOWS, text))
 }

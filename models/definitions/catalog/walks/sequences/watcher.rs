@@ -13,6 +13,7 @@ use super::super::properties::{CALLS_MATCH, Checked, ENGINE_MATCHES, HISTORY_MAT
 use super::super::queries::coded;
 use super::super::reference::engine::PlainEngine;
 use super::super::reference::task::Stage;
+use crate::catalog::display;
 use crate::catalog::oracle::{contains, owner};
 
 pub(super) struct Watcher {
@@ -57,7 +58,8 @@ impl Watcher {
                     .record(key)
                     .map(|found| (found.id(), found.group())),
                 owner(&self.plain.routes, key).map(|route| (route.id, route.group)),
-                "the id and the group of the accessed key {key:?}"
+                "the id and the group of the accessed key {}",
+                display::key(key)
             );
             if self.plain.count_access(key) {
                 self.plain.split_if_hot(key);
