@@ -5,11 +5,12 @@ use std::fmt::{self, Display};
 use concord_checker::cluster::letter;
 use concord_checker::registry::Precompiled;
 use concord_pullsync::{Gap, IntervalSet};
-use concord_search::model::{Checkable, Mark, MarkKind};
+use concord_search::model::{Checkable, MarkKind};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::view::{Events, Pullsync, Reader};
+use crate::story;
+use crate::view::{Events, Reader};
 use crate::world::sequences::{self, Sequenced};
 use crate::world::{Condition, Requirement, Violation, Witnessed, World, require};
 
@@ -106,8 +107,12 @@ impl Checked {
         require!(
             EXACT,
             is_refused == (from > to),
-            "exactly the inverted ranges must be refused"
+            "the range {from}..={to} is {}, but exactly the inverted ranges must be refused",
+            if is_refused { "refused" } else { "accepted" }
         );
+        if is_refused {
+            story::outcome(&"but the call is refused, because the range is inverted");
+        }
         witnessed.record("inverted_refused", is_refused);
         let touches = from > self.limit && self.holds_any(from - 1, from - 1);
         witnessed.record(
@@ -123,10 +128,16 @@ impl Checked {
         require!(
             EXACT,
             parsed.is_err() == (text == MALFORMED),
-            "the text {text:?} is parsed as {parsed:?}"
+            "the text {text:?} is {}, but exactly the malformed texts must be refused",
+            if parsed.is_err() {
+                "refused"
+            } else {
+                "accepted"
+            }
         );
-        if let Ok(parsed) = parsed {
-            self.set = parsed;
+        match parsed {
+            Ok(parsed) => self.set = parsed,
+            Err(_) => story::outcome(&"but the call is refused, because the text is malformed"),
         }
         Ok(())
     }
@@ -138,20 +149,21 @@ impl Checked {
             require!(
                 GROW,
                 is_whole || !is_held,
-                "{set:?} lacks some of {from}..={to}"
+                "the set {set:?} lacks some of {from}..={to}, which were added"
             );
             let is_touched = set.ranges().any(|range| range.0 <= to && from <= range.1);
             require!(
                 EXACT,
                 [is_touched, set.contains(from), set.contains(to)] == [is_held; 3],
-                "{set:?} is wrong about {from}..={to}"
+                "the set {set:?} must contain {} of {from}..={to}, but its ranges or `contains` disagree",
+                if is_held { "all" } else { "none" }
             );
         }
         let last = self.held_spans().last().map_or(0, |span| span.1);
         require!(
             EXACT,
             set.last() == last,
-            "{set:?} gives {} as its last number",
+            "the set {set:?} gives {} as its last number, expected {last}",
             set.last()
         );
         let mut pairs = set.ranges().zip(set.ranges().skip(1));
@@ -160,7 +172,7 @@ impl Checked {
             set.ranges()
                 .all(|(from, to)| set.start() <= from && from <= to)
                 && pairs.all(|(one, next)| one.1.saturating_add(1) < next.0),
-            "the ranges of {set:?} are not ascending, disjoint and merged"
+            "the ranges of the set {set:?} are not ascending, disjoint and merged"
         );
         Ok(())
     }
@@ -171,7 +183,11 @@ impl Checked {
         require!(
             NORMAL,
             parsed.as_ref() == Ok(set),
-            "{set:?} is parsed back as {parsed:?}"
+            "the text of the set {set:?} is parsed back as {}",
+            parsed.map_or_else(
+                |error| format!("the error \"{error}\""),
+                |set| format!("{set:?}")
+            )
         );
         for ceiling in SPANS.iter().map(|span| Some(span.1)).chain([None]) {
             let gap = set.next(ceiling);
@@ -179,13 +195,17 @@ impl Checked {
             require!(
                 GROW,
                 reported.is_none_or(|from| !self.holds_any(from, gap.end.unwrap_or(MAX))),
-                "{set:?} reports {gap:?} as missing"
+                "the set {set:?} reports {} as missing, although some of these numbers were added",
+                show_gap(gap.start.map(|start| (start, gap.end)))
             );
             let expected = below(self.gap_from(0), ceiling);
             require!(
                 EXACT,
                 gap == expected,
-                "the first gap of {set:?} up to {ceiling:?} is {gap:?}, expected {expected:?}"
+                "the first gap of the set {set:?} up to {} is {}, expected {}",
+                ceiling.map_or("its end".to_owned(), |ceiling| ceiling.to_string()),
+                show_next(&gap),
+                show_next(&expected)
             );
         }
         for (from, _) in SPANS {
@@ -194,11 +214,27 @@ impl Checked {
             require!(
                 EXACT,
                 gap == expected,
-                "the first gap of {set:?} from {from} is {gap:?}, expected {expected:?}"
+                "the first gap of the set {set:?} from {from} is {}, expected {}",
+                show_gap(gap),
+                show_gap(expected)
             );
         }
         Ok(())
     }
+}
+
+fn show_gap(gap: Option<(u64, Option<u64>)>) -> String {
+    match gap {
+        None => "none".to_owned(),
+        Some((start, None)) => format!("{start}.."),
+        Some((start, Some(end))) => format!("{start}..={end}"),
+    }
+}
+
+fn show_next(gap: &Gap) -> String {
+    let range = show_gap(gap.start.map(|start| (start, gap.end)));
+    let emptiness = if gap.empty { "empty" } else { "not empty" };
+    format!("{range} ({emptiness})")
 }
 
 /// Returns the answer of `next`, given the first gap (spec 4).
@@ -233,12 +269,12 @@ impl Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let set = letter(self.0);
         match self.1 {
-            Operation::Add(from, to) => write!(f, "add {from}..={to} to {set}"),
-            Operation::Merge(other) => write!(f, "merge {} into {set}", letter(other)),
-            Operation::ParseOwn => write!(f, "parse the text of {set} into {set}"),
-            Operation::ParseEmpty => write!(f, "parse an empty set into {set}"),
-            Operation::ParseMalformed => write!(f, "parse {MALFORMED} into {set}"),
-            Operation::Query => write!(f, "query the text and the gaps of {set}"),
+            Operation::Add(from, to) => write!(f, "{set} adds {from}..={to}"),
+            Operation::Merge(other) => write!(f, "{set} merges the ranges of {}", letter(other)),
+            Operation::ParseOwn => write!(f, "{set} is parsed from its own text"),
+            Operation::ParseEmpty => write!(f, "{set} is parsed from the text of an empty set"),
+            Operation::ParseMalformed => write!(f, "{set} is parsed from the text {MALFORMED:?}"),
+            Operation::Query => write!(f, "{set} is asked for its text and its gaps"),
         }
     }
 }
@@ -248,7 +284,7 @@ struct Sets([Checked; LIMITS.len()]);
 
 impl World for Sets {
     type Action = Action;
-    type Reading = Pullsync;
+    type Reading = String;
 
     const INVARIANTS: &'static [Requirement] = &[NORMAL, GROW, EXACT];
     const GOALS: &'static [(Requirement, Condition<Self>)] = &[];
@@ -281,6 +317,7 @@ impl World for Sets {
         Action(index, operation): Action,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        story::event(MarkKind::Local, &letter(index));
         let index = usize::from(index);
         let own = &mut self.0[index];
         match operation {
@@ -317,11 +354,11 @@ impl World for Sets {
         )
     }
 
-    fn mark(action: &Action) -> Option<Mark> {
-        Some(Mark::new(MarkKind::Local, letter(action.0)))
+    fn read(&self, sets: &mut Reader<'_, String>) {
+        for (index, checked) in self.0.iter().enumerate() {
+            *sets.node(index, Some(0)) = format!("{:?}", checked.set);
+        }
     }
-
-    fn read(&self, _: &mut Reader<'_, Pullsync>) {}
 
     fn events(&self, _: &Action, _: &mut Events) {}
 }

@@ -2,4 +2,5 @@
 
 #[cfg(feature = "all")]
 pub mod intervals;
+pub(crate) mod names;
 pub mod world;

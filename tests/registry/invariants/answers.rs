@@ -205,9 +205,9 @@ fn step_and_view_give_a_chunk_one_name() {
     let pullsync = invariants::pullsync().always("empty", |view| view.nodes[0].uploaded.is_empty());
     let [searched, _] = pullsync.models();
     let found = &search(&searched, 300).counterexamples[0];
-    assert_eq!(found.steps[0].text, "a uploads chunk 1");
+    assert_eq!(found.steps[0].text, "a receives upload #1");
     let cause = concord_checker::registry::Subject::explain(&searched, found)
         .expect("it replays")
         .cause;
-    assert!(cause.starts_with("a: chunks {1}"), "{cause}");
+    assert!(cause.starts_with("a: chunks {#1}"), "{cause}");
 }

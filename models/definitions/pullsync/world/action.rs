@@ -11,7 +11,7 @@ use concord_pullsync::process::Opener;
 use concord_pullsync::puller::Worker;
 use serde::{Deserialize, Serialize};
 
-use super::space::BINS;
+use super::space::{BINS, FOREIGN_BATCH};
 
 /// The action kinds with their weights. A restart discards all exchanges, so it must be rarer than their steps.
 pub(super) const KINDS: &[(&str, u32)] = &[
@@ -192,6 +192,19 @@ pub(super) enum Loss {
 impl Restart {
     /// The number of restarts after which one more makes a store forget the epoch that its peers know.
     pub(super) const OFTEN: usize = EPOCHS - 1;
+
+    pub(super) fn is_clean(self) -> bool {
+        use Restart::*;
+        matches!(
+            self,
+            Clean | Backup | AcceptBatch | SwapBatch | AcceptLoss | Often
+        )
+    }
+
+    pub(super) fn replaces_store(self) -> bool {
+        use Restart::*;
+        matches!(self, Restore | LoseStore | Rebuild | Salvage(_))
+    }
 }
 
 /// The failure of a future operation of any node's store.
@@ -399,87 +412,91 @@ impl Display for Action {
         let node = letter(node);
         let peer = letter(peer);
         match self {
-            Action::Focus(Focus::Node(node)) => write!(f, "the walk turns to {}", letter(*node)),
+            Action::Focus(Focus::Node(node)) => {
+                write!(f, "the next calls and restarts happen at {}", letter(*node))
+            }
             Action::Focus(Focus::Environment) => {
-                write!(f, "the walk turns to the disks and the network")
+                write!(f, "the next faults happen in the stores and the network")
             }
             Action::Call(_, call) => write!(f, "{node} {call}"),
             Action::Restart(_, restart) => write!(f, "{node} {restart}"),
             Action::Reopen(_) => write!(f, "{node} ends its shutdown, and restarts"),
             Action::Resume(_) => write!(f, "{node} starts again"),
-            Action::EndEviction(_) => write!(f, "{node} evicts the confirmed chunks"),
-            Action::Idle(_) => write!(f, "an idle timer of {node} fires"),
-            Action::Retry(_) | Action::EarlyRetry(_) => write!(f, "{node} retries"),
-            Action::Expire(_) => write!(f, "an exchange of {node} times out"),
-            Action::Inject(fault) => {
-                let effect = if fault.crashes {
-                    "crash its node"
-                } else {
-                    "fail"
-                };
-                write!(
-                    f,
-                    "{:?} will {effect} after {} more calls",
-                    fault.operation, fault.after
-                )
+            Action::EndEviction(_) => write!(f, "{node} evicts the chunks that its peers keep"),
+            Action::Idle(_) => write!(f, "{node}'s idle timer fires"),
+            Action::Retry(_) | Action::EarlyRetry(_) => write!(f, "{node}'s retry timer fires"),
+            Action::Expire(_) => write!(f, "{node} times out in an exchange"),
+            Action::Inject(fault) => write!(f, "{fault}"),
+            Action::Deliver(.., lane) => {
+                write!(f, "{peer} receives {node}'s next message ({lane})")
             }
-            Action::Deliver(.., lane) => write!(f, "{peer} gets {node}'s next packet of {lane}"),
-            Action::Timeout(.., lane) => write!(f, "{node}'s packet of {lane} to {peer} times out"),
+            Action::Timeout(.., lane) => {
+                write!(f, "{node}'s next message to {peer} ({lane}) is lost")
+            }
             Action::Refuse(..) => write!(f, "{node} fails to open its streams to {peer}"),
-            Action::Flush(..) => write!(f, "{peer} gets all packets from {node}"),
+            Action::Flush(..) => write!(f, "{peer} receives all messages in flight from {node}"),
             Action::Settle(..) => {
-                write!(f, "{node} and {peer} exchange packets until none is left")
+                write!(f, "{node} and {peer} exchange messages until none is left")
             }
             Action::Connect(..) => write!(f, "{node} and {peer} connect"),
-            Action::Dial(..) => write!(f, "{node} connects to {peer}, and identifies it first"),
+            Action::Dial(..) => {
+                write!(f, "{node} connects to {peer}, which has yet to identify it")
+            }
             Action::Identify(..) => write!(f, "{node} identifies the process of {peer}"),
             Action::Stall(..) => write!(f, "{node} stops delivering chunks to {peer}"),
             Action::Disconnect(..) => write!(f, "the connection of {node} and {peer} breaks"),
-            Action::Notice(..) => write!(f, "{node} notices that {peer} is gone"),
-            Action::Partition(..) => write!(f, "{node} and {peer} are partitioned"),
-            Action::Join(..) => write!(f, "{node} and {peer} become neighbours"),
-            Action::Forge(.., forgery) => write!(f, "{node} forges a reply to {peer}: {forgery:?}"),
-            Action::Request(.., request) => write!(f, "{node} sends {peer} a request: {request:?}"),
+            Action::Notice(..) => {
+                write!(f, "{node} notices that a connection to {peer} has broken")
+            }
+            Action::Partition(..) => write!(f, "the network separates {node} from {peer}"),
+            Action::Join(..) => write!(f, "the network lets {node} and {peer} reach each other"),
+            Action::Forge(.., forgery) => write!(
+                f,
+                "{node} tampers with its reply to {peer}, so that {forgery}"
+            ),
+            Action::Request(.., request) => {
+                write!(f, "{node} opens a stream to {peer}, and sends {request}")
+            }
         }
     }
 }
 
 impl Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let word = |value: &dyn fmt::Debug| format!("{value:?}").to_lowercase();
         match self {
-            Call::Upload(1) => write!(f, "uploads a chunk"),
-            Call::Upload(count) => write!(f, "uploads {count} chunks"),
-            Call::UploadForeign => write!(f, "uploads 2 chunks of a foreign batch"),
-            Call::UploadInvalid => write!(f, "uploads a chunk with invalid data"),
-            Call::UploadZero => write!(f, "uploads a chunk with the zero address"),
-            Call::PutLatest(mode) => write!(f, "puts the latest chunk in {} mode", word(mode)),
-            Call::Restamp(pick) => write!(f, "uploads its {} chunk with another stamp", word(pick)),
-            Call::UploadPaidTwice => write!(f, "uploads a chunk with two batches' stamps"),
-            Call::Republish(pick, stamp) => write!(
-                f,
-                "uploads another payload for its {} chunk, with a {} stamp",
-                word(pick),
-                word(stamp)
-            ),
+            Call::Upload(1) => write!(f, "receives an upload"),
+            Call::Upload(count) => write!(f, "receives {count} uploads"),
+            Call::UploadForeign => write!(f, "receives 2 uploads of batch {FOREIGN_BATCH}"),
+            Call::UploadInvalid => write!(f, "receives an upload with invalid data"),
+            Call::UploadZero => write!(f, "receives an upload with the zero address"),
+            Call::PutLatest(Mode::Upload) => write!(f, "receives the latest upload again"),
+            Call::PutLatest(Mode::Sync) => {
+                write!(f, "stores the latest chunk as if it had pulled it")
+            }
+            Call::PutLatest(Mode::Cache) => write!(f, "caches the latest chunk"),
+            Call::Restamp(pick) => write!(f, "receives its {pick} chunk with another stamp"),
+            Call::UploadPaidTwice => write!(f, "receives an upload with stamps of two batches"),
+            Call::Republish(pick, stamp) => {
+                write!(
+                    f,
+                    "receives its {pick} chunk with another payload and {stamp}"
+                )
+            }
             Call::Revert(pick) => write!(
                 f,
-                "deletes its {} chunk, and uploads its first version",
-                word(pick)
+                "deletes its {pick} chunk, and receives its first version"
             ),
-            Call::Delete(pick) => write!(f, "deletes its {} chunk", word(pick)),
+            Call::Delete(pick) => write!(f, "deletes its {pick} chunk"),
             Call::Evict => write!(
                 f,
                 "asks whether it may evict its oldest, middle and newest chunks"
             ),
             Call::Depth(depth) => write!(f, "sets its depth to {depth}"),
             Call::Close => write!(f, "begins to shut down"),
-            Call::Damage(pick, damage) => {
-                write!(f, "reads its {} chunk as {}", word(pick), word(damage))
-            }
+            Call::Damage(pick, damage) => write!(f, "now reads its {pick} chunk as {damage}"),
             Call::Mistake => write!(
                 f,
-                "uploads 4 chunks, is backed up while it runs, and deletes one"
+                "receives 4 uploads, is backed up while it runs, and deletes one"
             ),
             Call::Mend => write!(f, "reads its damaged chunk intact again"),
             Call::Snapshot => write!(f, "is backed up while it runs"),
@@ -496,13 +513,17 @@ impl Display for Restart {
             Restart::Death => "dies",
             Restart::PowerLoss => "crashes, and restarts without its unsynced writes",
             Restart::Often => return write!(f, "restarts {} times", Restart::OFTEN),
-            Restart::AcceptBatch => "restarts, and accepts the foreign batch",
-            Restart::SwapBatch => "restarts, and accepts another batch in place of its second",
+            Restart::AcceptBatch => {
+                return write!(f, "restarts, and now accepts batch {FOREIGN_BATCH} too");
+            }
+            Restart::SwapBatch => "restarts, and now accepts the other one of the batches 1 and 2",
             Restart::Backup => "shuts down, is backed up, and restarts",
             Restart::Restore => "restarts from its backup",
             Restart::LoseStore => "restarts with an empty store",
-            Restart::Rebuild => "rebuilds its store without its oldest chunk",
-            Restart::Salvage(loss) => return write!(f, "rebuilds its store without {loss}"),
+            Restart::Rebuild => return write!(f, "{}", Restart::Salvage(Loss::OldestChunk)),
+            Restart::Salvage(loss) => {
+                return write!(f, "loses {loss}, rebuilds its store, and restarts");
+            }
             Restart::AcceptLoss => "restarts, and gives up its lost chunks",
         })
     }
@@ -512,10 +533,10 @@ impl Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Loss::OldestChunk => "its oldest chunk",
-            Loss::OldestChunkAndPlaces => "its oldest chunk and the inverse of its index",
-            Loss::NewestEntry => "its counters and its newest chunk's ID",
-            Loss::NewestChunkAndEntry => "its counters and any trace of its newest chunk",
-            Loss::Format => "the page of its format record",
+            Loss::OldestChunkAndPlaces => "its oldest chunk and its index by address",
+            Loss::NewestEntry => "its cursors and its newest chunk's ID",
+            Loss::NewestChunkAndEntry => "its cursors and any trace of its newest chunk",
+            Loss::Format => "the record of its store's format",
             Loss::LostTable => "its table of lost chunks",
         })
     }
@@ -524,14 +545,116 @@ impl Display for Loss {
 impl Display for Lane {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Lane::FETCH => write!(f, "a cursor fetch"),
-            Lane::CANCEL => write!(f, "a cancel"),
-            Lane::REPAIR => write!(f, "a repair"),
-            Lane::FOREIGN => write!(f, "a foreign request"),
-            Lane(lane) if lane % 2 == 0 => {
-                write!(f, "a historical exchange in bin {}", lane / 2 % BINS)
-            }
-            Lane(lane) => write!(f, "a live exchange in bin {}", lane / 2 % BINS),
+            Lane::FETCH => write!(f, "cursors"),
+            Lane::CANCEL => write!(f, "cancel"),
+            Lane::REPAIR => write!(f, "repair"),
+            Lane::FOREIGN => write!(f, "odd request"),
+            Lane(lane) if lane % 2 == 0 => write!(f, "historical, bin {}", lane / 2 % BINS),
+            Lane(lane) => write!(f, "live, bin {}", lane / 2 % BINS),
         }
+    }
+}
+
+impl Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.crashes {
+            write!(
+                f,
+                "some node will crash before its store can {}",
+                self.operation
+            )?;
+        } else {
+            write!(f, "some store will fail to {}", self.operation)?;
+        }
+        match self.after {
+            0 => Ok(()),
+            1 => write!(f, ", after one such operation has succeeded"),
+            count => write!(f, ", after {count} such operations have succeeded"),
+        }
+    }
+}
+
+impl Display for Pick {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Pick::Oldest => "oldest",
+            Pick::Middle => "middle",
+            Pick::Newest => "newest",
+        })
+    }
+}
+
+impl Display for Publication {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Publication::Newer => "a newer stamp",
+            Publication::Tied => "an equally new stamp",
+            Publication::Foreign => "a newer stamp of batch 2",
+        })
+    }
+}
+
+impl Display for Damage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Damage::Corrupt => "corrupt",
+            Damage::Missing => "missing",
+            Damage::Oversized => "too large for a message",
+        })
+    }
+}
+
+impl Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Operation::Has => "look up a chunk",
+            Operation::Get => "read a chunk",
+            Operation::Scan => "scan a bin",
+            Operation::ReadCursors => "read its cursors",
+            Operation::ReadEpochs => "read its epochs",
+            Operation::ReadPeerEpoch => "read a peer's epoch",
+            Operation::ReadSet => "read the sealed IDs of a bin",
+            Operation::Put => "write chunks",
+            Operation::Delete => "delete a chunk",
+            Operation::Seal => "seal IDs",
+            Operation::ResetSets => "unseal several bins",
+            Operation::RemoveSet => "unseal one bin",
+            Operation::SavePeerEpoch => "save a peer's epoch",
+        })
+    }
+}
+
+impl Display for Forgery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Forgery::TopmostBelow => "the offer ends below the requested IDs",
+            Forgery::TopmostAbove => "the offer ends above the requested IDs",
+            Forgery::RepeatedHash => "the offer repeats a chunk",
+            Forgery::ZeroHash => "the offer has the zero address",
+            Forgery::InvalidChunk => "the delivery has invalid data",
+            Forgery::Unsolicited => "the delivery has an unwanted chunk",
+            Forgery::Omitted => "the delivery is omitted",
+            Forgery::Repeated => "the delivery is repeated",
+            Forgery::Overtaken => "the next message overtakes the delivery",
+            Forgery::FewerCursors => "the ack has too few cursors",
+            Forgery::MoreCursors => "the ack has too many cursors",
+        })
+    }
+}
+
+impl Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Request::BinZero => "a request for bin 0",
+            Request::EarlyWant => "a request whose want does not wait for the offer",
+            Request::ResetAfterWant => "a request with an early want, and resets its stream",
+            Request::CancelledFirst => "a request that it has already cancelled",
+            Request::ShortWant => "a request whose want is too short",
+            Request::InvalidBin => "a request for a bin that does not exist",
+            Request::InvertedRange => "a request for an inverted range",
+            Request::EmptyRange => "a request for an empty range",
+            Request::OutOfTurn => "a request that repeats its ruid",
+            Request::RepeatedCancel => "the same cancel twice",
+        })
     }
 }

@@ -1,12 +1,17 @@
 //! An eviction with the answers of a node's peers, and its checks (spec 3.5).
 
+use concord_checker::cluster::letter;
 use concord_pullsync::eviction::{Candidate, Eviction, keeps, outdated};
 use concord_pullsync::process::Input;
+use concord_search::model::MarkKind;
 
 use super::Cluster;
+use super::drawing::event;
 use super::properties::{LAST_COPY_KEPT, UPLOADS_NOT_EVICTED};
 use super::store::Access;
 use super::tables::Contents;
+use crate::pullsync::names;
+use crate::story;
 use crate::world::{Violation, Witnessed, require};
 
 /// An eviction whose peers have answered, and that has yet to delete anything.
@@ -23,12 +28,13 @@ pub(super) struct Answered {
 impl Cluster {
     /// Asks the connected peers which of the chunks they keep.
     pub(super) fn begin_eviction(&mut self, node: u8, addresses: &[u8]) {
+        event(MarkKind::Local, node);
         let store = &mut self.host_mut(node).store;
         let eviction = Eviction::new(&Access::new(store, &mut Vec::new()), addresses);
         let eviction = eviction.expect("no fault is injected");
         let mut held = addresses.to_vec();
         held.retain(|address| store.read(*address).is_some());
-        let mut confirmed = Vec::new();
+        let mut confirmed: Vec<Candidate<u8>> = Vec::new();
         let mut uploads = Vec::new();
         for peer in self
             .nodes()
@@ -45,7 +51,13 @@ impl Cluster {
             let mut store = host.store.clone();
             let mut faults = Vec::new();
             let access = Access::new(&mut store, &mut faults);
+            let earlier = confirmed.len();
             confirmed.extend(eviction.candidates().filter(|it| keeps(&access, it)));
+            if story::is_told() {
+                let kept = names::chunks(confirmed[earlier..].iter().map(|it| it.address));
+                let label = format!("keeps {{{kept}}}");
+                story::at_once(MarkKind::Answer, &letter(peer), &letter(node), &label);
+            }
         }
         self.host_mut(node).eviction = Some(Answered {
             eviction,
@@ -61,6 +73,7 @@ impl Cluster {
         node: u8,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        event(MarkKind::Local, node);
         let host = self.host_mut(node);
         let answered = host.eviction.take().expect("an eviction runs");
         let before = host.store.clone();
@@ -92,7 +105,8 @@ impl Cluster {
                 LAST_COPY_KEPT,
                 after.chunk(chunk.address).is_some()
                     || answered.uploads.contains(&(chunk.address, chunk.data)),
-                "chunk {} is evicted, although no peer had its payload as an upload",
+                "{} evicts #{}, although no peer had its payload as an upload",
+                letter(node),
                 chunk.address
             );
         }
@@ -102,7 +116,10 @@ impl Cluster {
             require!(
                 LAST_COPY_KEPT,
                 skipped == staying,
-                "the eviction lists {skipped:?} as skipped, but {staying:?} stay"
+                "{} reports that its eviction has skipped {{{}}}, but keeps {{{}}}",
+                letter(node),
+                names::chunks(&skipped),
+                names::chunks(&staying)
             );
         }
         Ok(())
@@ -115,7 +132,7 @@ pub(super) fn check_uploads_stay(before: &Contents, after: &Contents) -> Result<
         require!(
             UPLOADS_NOT_EVICTED,
             before.chunk(*address).is_none() || after.chunk(*address).is_some(),
-            "the upload of chunk {address} is evicted"
+            "#{address} is evicted, although it is an upload"
         );
     }
     Ok(())

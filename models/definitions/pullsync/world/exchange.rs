@@ -1,5 +1,7 @@
 //! The oracle for one outgoing exchange (spec 7).
 
+use std::fmt::{self, Display};
+
 use concord_pullsync::error::Reason;
 use concord_pullsync::message::{Exchanged, Failure, Purpose};
 use concord_pullsync::puller::{Range, Worker};
@@ -7,9 +9,11 @@ use concord_pullsync::{Chunk, Message, Mode, Output};
 
 use super::host::Observed;
 use super::properties::{CANCELS_FAILURES, EXCHANGE_OUTCOME};
-use super::space::{Names, batch, is_valid};
+use super::space::{Names, batch, is_valid, show_peer};
 use super::store::{Store, Write};
 use super::tables::Contents;
+use super::wording::show_range;
+use crate::pullsync::names;
 use crate::world::{Violation, require};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,6 +52,37 @@ pub(super) enum Ending {
     /// The page has a record that the server cannot deliver (spec 9.4, step 6).
     BadPage,
     Disconnected,
+}
+
+impl Display for WorkerKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let worker = match self.worker {
+            Worker::Hist => "historical",
+            Worker::Live => "live",
+        };
+        let peer = show_peer(self.peer);
+        write!(f, "the {worker} worker for bin {} of {peer}", self.bin)
+    }
+}
+
+impl Display for Outgoing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let range = show_range(self.range.from, self.range.to);
+        let state = match self.due {
+            None => "is still running",
+            Some(Ending::Complete) => "is complete",
+            Some(Ending::Postponed) => "has left chunks to another peer",
+            Some(Ending::Broken) => "has broken or was stopped",
+            Some(Ending::Fatal) => "has received an invalid reply",
+            Some(Ending::BadPage) => "has met a bad record",
+            Some(Ending::Disconnected) => "has lost its connection",
+        };
+        write!(
+            f,
+            "the exchange in which {} pulls {range} {state}",
+            self.key
+        )
+    }
 }
 
 /// The decisions about an offer that the oracle takes from the core's outputs. The invariants and the goals check them.
@@ -247,8 +282,11 @@ impl Outgoing {
         require!(
             EXCHANGE_OUTCOME,
             is_right,
-            "{self:?} ends with {:?}",
-            report.result
+            "{self}, but reports {}",
+            match &report.result {
+                Ok(topmost) => format!("that it has sealed up to ID {topmost}"),
+                Err(failure) => format!("the failure \"{failure}\""),
+            }
         );
         let mut stored = Vec::from_iter(self.kept.iter().map(|chunk| chunk.address));
         stored.dedup();
@@ -257,7 +295,11 @@ impl Outgoing {
             seen.has_failed
                 || !is_complete && !is_postponed
                 || (&report.stored, &report.rejected) == (&stored, &self.rejected),
-            "{self:?} is reported as {report:?}"
+            "{self}, and reports {{{}}} as stored and {{{}}} as rejected, expected {{{}}} and {{{}}}",
+            names::chunks(&report.stored),
+            names::chunks(&report.rejected),
+            names::chunks(&stored),
+            names::chunks(&self.rejected)
         );
         let is_cancelled = seen.outputs.iter().any(|output| {
             matches!(*output, Output::Open { peer, purpose: Purpose::Cancel { ruid } }
@@ -268,7 +310,7 @@ impl Outgoing {
         require!(
             CANCELS_FAILURES,
             is_cancelled || !needs_cancel,
-            "{self:?} is not cancelled"
+            "{self}, but is not cancelled"
         );
         Ok(is_cancelled && report.result.is_err())
     }

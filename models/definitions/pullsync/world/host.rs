@@ -4,13 +4,16 @@ use std::num::NonZeroU64;
 use std::ops::Range;
 
 use concord_checker::cluster::letter;
+use concord_pullsync::error::Reason;
 use concord_pullsync::node::Running;
 use concord_pullsync::process::{self, Options};
 use concord_pullsync::puller::seal;
-use concord_pullsync::{Chunk, Input, Mode, Node, Output, Process, Settings};
+use concord_pullsync::{Chunk, Input, Mode, Node, Output, Process, Settings, StoreError};
+use concord_search::model::MarkKind;
 
 use super::Cluster;
 use super::action::{Call, Operation, Pick, Publication, Restart};
+use super::drawing::{event, tell_struck};
 use super::eviction::{Answered, check_uploads_stay};
 use super::exchange::is_postponement;
 use super::network::{host_of, other_end};
@@ -24,8 +27,11 @@ use super::space::{
 use super::store::{Access, Store, Write};
 use super::streams::Streams;
 use super::tables::Contents;
+use super::versions::Summary;
 use super::view::Clients;
+use super::wording::show_versions;
 use crate::shared::Shared;
+use crate::story;
 use crate::world::{Violation, Witnessed, require};
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -137,8 +143,23 @@ impl Host {
         chunks[index].clone()
     }
 
+    /// Returns the chunks that a client asks to evict.
+    pub(super) fn eviction_picks(&self) -> [u8; 3] {
+        [Pick::Oldest, Pick::Middle, Pick::Newest].map(|pick| self.pick(pick).address)
+    }
+
+    /// Returns one of the stored chunks with a stamp of another batch.
+    pub(super) fn restamped(&self, pick: Pick) -> Chunk<Names> {
+        let old = self.pick(pick);
+        Chunk {
+            data: old.data & !CORRUPT,
+            stamp: stamp_of((batch(old.stamp) + 2) % 3, serial(old.stamp)),
+            ..old
+        }
+    }
+
     /// Returns another payload for one of the stored chunks.
-    fn republished(&self, pick: Pick, publication: Publication) -> Chunk<Names> {
+    pub(super) fn republished(&self, pick: Pick, publication: Publication) -> Chunk<Names> {
         let old = self.pick(pick);
         let serial = self.store.contents.summary(&old).serial();
         let stamp = match publication {
@@ -151,7 +172,7 @@ impl Host {
     }
 
     /// Checks that the store holds an upload that the node has acknowledged.
-    fn check_upload(&self, chunk: &Chunk<Names>) -> Result<(), Violation> {
+    fn check_upload(&self, node: u8, chunk: &Chunk<Names>) -> Result<(), Violation> {
         // A real store fails after a damaged read, and acknowledges nothing.
         let is_damaged = (self.store.damage).is_some_and(|(address, _)| address == chunk.address);
         if is_damaged {
@@ -163,9 +184,10 @@ impl Host {
             UPLOADS_KEPT,
             held.is_some_and(|held| held.data == chunk.data
                 && held.serials[usize::from(batch)] >= Some(serial(chunk.stamp))),
-            "batch {batch} has paid for payload {} of chunk {}, but the store holds {}",
-            chunk.data,
+            "{} has acknowledged #{} as {}, but stores {}",
+            letter(node),
             chunk.address,
+            Summary::new(chunk.data, [chunk.stamp]),
             held.map_or("nothing".to_owned(), |held| held.to_string())
         );
         Ok(())
@@ -341,6 +363,7 @@ impl Cluster {
             self.seal_offer(node, *stream)?;
         }
         let host = &mut *self.hosts[usize::from(node)];
+        let before = story::is_told().then(|| (host.store.contents.clone(), self.faults.clone()));
         let mut access = Access::new(&mut host.store, &mut self.faults);
         access.oracles = Some(Oracles {
             node,
@@ -355,6 +378,14 @@ impl Cluster {
         });
         let mut outputs = Vec::new();
         host.process.step(&mut access, input.clone(), &mut outputs);
+        if let Some((contents, faults)) = before {
+            if access.store.contents != contents {
+                event(MarkKind::Write, node);
+            } else if !comes_from_peer(&input) {
+                event(MarkKind::Local, node);
+            }
+            tell_struck(node, &faults, &access.faults.borrow());
+        }
         let has_crashed = access.has_crashed();
         access.verdict?;
         let Oracles {
@@ -436,6 +467,7 @@ impl Cluster {
             topmost,
         );
         sealed.expect("the offer is valid");
+        event(MarkKind::Write, node);
         self.check_seals(node, peer, other_end(stream, node), bin..bin + 1)
     }
 
@@ -460,7 +492,7 @@ impl Cluster {
                 let host = self.host(node);
                 chunks
                     .iter()
-                    .try_for_each(|chunk| host.check_upload(chunk))?;
+                    .try_for_each(|chunk| host.check_upload(node, chunk))?;
             }
             (process::Input::Delete { address }, Output::Deleted(Ok(_))) => {
                 let history = &mut self.host_mut(node).store.contents.history;
@@ -469,6 +501,12 @@ impl Cluster {
             }
             (process::Input::Evict { .. }, Output::Evicted(Ok(_))) => {
                 self.host_mut(node).store.contents.history.deleted.clear();
+            }
+            (_, Output::Placed(Err(StoreError::Superseded(_)))) => {
+                story::outcome(&"but the call is refused, because a newer payload is stored");
+            }
+            (_, Output::Placed(Err(_)) | Output::Deleted(Err(_)) | Output::Evicted(Err(_))) => {
+                story::outcome(&"so the call is refused");
             }
             _ => {}
         }
@@ -506,17 +544,7 @@ impl Cluster {
                     2
                 ],
             ),
-            Call::Restamp(pick) => {
-                let old = host.pick(pick);
-                put(
-                    Mode::Upload,
-                    vec![Chunk {
-                        data: old.data & !CORRUPT,
-                        stamp: stamp_of((batch(old.stamp) + 2) % 3, serial(old.stamp)),
-                        ..old
-                    }],
-                )
-            }
+            Call::Restamp(pick) => put(Mode::Upload, vec![host.restamped(pick)]),
             Call::UploadPaidTwice => {
                 let mut chunks = self.new_chunks(1, PAYLOAD, 0);
                 let stamp = FOREIGN_BATCH;
@@ -540,8 +568,7 @@ impl Cluster {
                 address: host.pick(pick).address,
             },
             Call::Evict => {
-                let picks = [Pick::Oldest, Pick::Middle, Pick::Newest];
-                let addresses = picks.map(|pick| host.pick(pick).address);
+                let addresses = host.eviction_picks();
                 self.begin_eviction(node, &addresses);
                 return Ok(());
             }
@@ -557,15 +584,18 @@ impl Cluster {
                 process::Input::SetDepth(depth)
             }
             Call::Damage(pick, damage) => {
+                event(MarkKind::Fault, node);
                 self.host_mut(node).store.damage = Some((host.pick(pick).address, damage));
                 self.excuse_searches();
                 return Ok(());
             }
             Call::Mend => {
+                event(MarkKind::Local, node);
                 self.host_mut(node).store.damage = None;
                 return Ok(());
             }
             Call::Snapshot => {
+                event(MarkKind::Local, node);
                 self.host_mut(node).backup = Some(host.store.contents.clone());
                 return Ok(());
             }
@@ -593,6 +623,15 @@ impl Cluster {
     }
 }
 
+/// Returns whether the network reports an input, so that it needs no event of its own.
+fn comes_from_peer(input: &process::Input<Names>) -> bool {
+    use process::Input::*;
+    match input {
+        Ended { reason, .. } => *reason != Reason::Timeout,
+        _ => matches!(input, Opened { .. } | Accepted { .. } | Message { .. }),
+    }
+}
+
 pub(super) fn has_cursors(core: &Node<Names>, peer: u8) -> bool {
     let mut tracked = core.puller().tracked();
     tracked.any(|(name, cursors)| *name == peer && cursors.is_some())
@@ -608,7 +647,8 @@ fn check_pulled(
     require!(
         ONLY_VALID_STORED,
         before.admits_all(chunks),
-        "the puller stores {chunks:?}"
+        "the puller stores {}, although some of these have invalid data or no accepted stamp",
+        show_versions(chunks)
     );
     let is_replaced = |chunk: &Chunk<Names>| {
         let [old, new] = [before, after].map(|store| store.contents.indexed_version(chunk.address));

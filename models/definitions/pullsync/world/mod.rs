@@ -7,6 +7,7 @@
 //! walk can go on after they have disagreed.
 
 mod action;
+mod drawing;
 mod enabled;
 mod eviction;
 mod exchange;
@@ -25,19 +26,22 @@ mod streams;
 mod tables;
 mod versions;
 mod view;
+mod wording;
 
 use concord_checker::cluster::letter;
 use concord_checker::registry::Variant;
 use concord_pullsync::error::Reason;
 use concord_pullsync::process::Input;
-use concord_search::model::{Mark, MarkKind};
+use concord_search::model::MarkKind;
 use serde_json::{Map, Value};
 
+use crate::pullsync::names;
 use crate::shared::Shared;
 use crate::view::{Events, Observable, Pullsync, Reader};
 use crate::world::walks::{self, Sample, Walked};
 use crate::world::{Audience, Condition, Requirement, Setup, Size, Violation, Witnessed, World};
 use action::{Action, Call, Fault, Focus, Publication, Restart};
+use drawing::event;
 use host::Host;
 use network::Link;
 use properties::{
@@ -205,10 +209,13 @@ impl World for Cluster {
     ];
     const RESTRICTIONS: &'static [&'static str] = &[
         "a store has four bins, and one byte each stands for a chunk's data and its stamp",
-        "the shell, the multiplexer, TLS and redb are simulated: streams carry whole messages, a transaction is atomic, and damage destroys whole records",
-        "a node identifies a peer in one step, and goes on after an error of its store, on which a real node exits",
-        "no forged offer omits a chunk",
-        "only a crash can keep a node down, and all peers answer an eviction in one step",
+        "the tasks and the connections of a node are simulated without TLS, and a stream carries whole messages",
+        "the database is simulated, each transaction is atomic, and damage destroys whole records",
+        "a node learns in one step which process is at the other end of a connection",
+        "a node goes on after an error of its store, although a real node exits",
+        "a forged offer never omits a chunk",
+        "a node stays down only after a crash",
+        "when a node asks whether it may evict chunks, all its peers answer in one step",
     ];
 
     fn kind(action: &Action) -> &'static str {
@@ -241,7 +248,10 @@ impl World for Cluster {
             Action::Call(node, call) => self.call(node, call, witnessed)?,
             Action::Restart(node, restart) => self.restart(node, restart)?,
             Action::Reopen(node) => self.restart(node, Restart::Clean)?,
-            Action::Resume(node) => self.host_mut(node).is_down = false,
+            Action::Resume(node) => {
+                event(MarkKind::Start, node);
+                self.host_mut(node).is_down = false;
+            }
             Action::EndEviction(node) => self.end_eviction(node, witnessed)?,
             Action::Idle(node) => {
                 let stream = self.timer(node).expect("a timer runs");
@@ -253,6 +263,7 @@ impl World for Cluster {
             }
             Action::EarlyRetry(node) => self.input(node, Input::Retry, witnessed)?,
             Action::Expire(node) => {
+                event(MarkKind::Fault, node);
                 let newest = self.host(node).core().exchanges().last();
                 let stream = *newest.expect("an exchange runs").0;
                 self.input(
@@ -268,14 +279,21 @@ impl World for Cluster {
             Action::Inject(fault) => self.faults.push(fault),
             Action::Deliver(from, to, lane) => {
                 let packet = self.take_packet(from, to, lane);
+                self.tell_arrival(from, to, &packet);
                 self.deliver(from, to, packet, witnessed)?;
             }
             Action::Timeout(from, to, lane) => {
                 let packet = self.take_packet(from, to, lane);
+                if packet.is_open() {
+                    event(MarkKind::Fault, from);
+                }
                 self.time_out(from, to, &packet, witnessed)?;
             }
             Action::Refuse(from, to) => self.refuse(from, to, witnessed)?,
-            Action::Flush(from, to) => self.flush(from, to, witnessed)?,
+            Action::Flush(from, to) => {
+                self.tell_bookkeeping(from, to);
+                self.flush(from, to, witnessed)?;
+            }
             Action::Settle(one, other) => self.settle(one, other, witnessed)?,
             Action::Connect(one, other) => {
                 self.dial(one, other, witnessed)?;
@@ -284,10 +302,19 @@ impl World for Cluster {
             Action::Dial(one, other) => self.dial(one, other, witnessed)?,
             Action::Identify(node, peer) => self.identify(node, peer, witnessed)?,
             Action::Stall(from, to) => self.stall(from, to),
-            Action::Disconnect(one, other) => self.disconnect(one, other),
+            Action::Disconnect(one, other) => {
+                self.tell_both(MarkKind::Fault, one, other);
+                self.disconnect(one, other);
+            }
             Action::Notice(node, peer) => self.notice_loss(node, peer, witnessed)?,
-            Action::Partition(one, other) => self.set_reachable(one, other, false),
-            Action::Join(one, other) => self.set_reachable(one, other, true),
+            Action::Partition(one, other) => {
+                self.tell_both(MarkKind::Fault, one, other);
+                self.set_reachable(one, other, false);
+            }
+            Action::Join(one, other) => {
+                self.tell_both(MarkKind::Local, one, other);
+                self.set_reachable(one, other, true);
+            }
             Action::Forge(from, to, forgery) => self.forge(from, to, forgery),
             Action::Request(from, to, request) => {
                 self.send_request(from, to, request, witnessed)?
@@ -315,23 +342,21 @@ impl World for Cluster {
                 show("clone of", letter(host.store.overlay).into());
             }
             for bin in (0..space::BINS).filter(|bin| contents.cursors[usize::from(*bin)] > 0) {
-                let entries = Vec::from_iter(
-                    contents
-                        .entries(bin)
-                        .map(|(id, address)| format!("{id}: chunk {address}")),
+                show(
+                    &format!("bin {bin}"),
+                    wording::show_entries(contents.entries(bin)),
                 );
-                show(&format!("bin {bin}"), format!("{{{}}}", entries.join(", ")));
             }
             for chunk in &contents.chunks {
                 let version = contents.summary(chunk);
                 if version != versions::Summary::new(space::PAYLOAD, [0]) {
-                    show(&format!("chunk {}", chunk.address), version.to_string());
+                    show(&format!("chunk #{}", chunk.address), version.to_string());
                 }
             }
             for ((peer, bin), sealed) in contents.sets.iter() {
                 show(
                     &format!("sealed in bin {bin} of {}", space::show_peer(*peer)),
-                    format!("{:?}", sealed.ids),
+                    format!("{{{}}}", names::ids(&sealed.ids)),
                 );
             }
         }
@@ -339,25 +364,7 @@ impl World for Cluster {
     }
 
     fn describe(&self, action: &Action) -> Option<String> {
-        view::describe(self, *action)
-    }
-
-    fn mark(action: &Action) -> Option<Mark> {
-        let (node, peer) = action.nodes()?;
-        let kind = match action {
-            Action::Deliver(..) | Action::Flush(..) | Action::Settle(..) => {
-                return Some(Mark::new(MarkKind::Message, letter(peer)).from(letter(node)));
-            }
-            Action::Restart(_, Restart::Outage | Restart::Death) => MarkKind::Fault,
-            Action::Restart(..) | Action::Reopen(_) | Action::Resume(_) => MarkKind::Start,
-            Action::Timeout(..)
-            | Action::Stall(..)
-            | Action::Disconnect(..)
-            | Action::Partition(..)
-            | Action::Forge(..) => MarkKind::Fault,
-            _ => MarkKind::Local,
-        };
-        Some(Mark::new(kind, letter(node)))
+        self.describe_action(*action)
     }
 
     fn read(&self, nodes: &mut Reader<'_, Pullsync>) {
@@ -405,7 +412,8 @@ impl Walked for Cluster {
         ),
     ];
     const ORDINARY: Option<&'static str> = Some(
-        "clients upload up to four chunks at once, each with one payload and one stamp, and every node keeps the default depth and batch",
+        "clients upload up to four chunks at once, each with one payload and one stamp, and no node changes its depth \
+        or the batches that it accepts",
     );
 
     fn initial(setup: &Setup) -> Vec<Self> {

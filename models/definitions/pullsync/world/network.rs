@@ -1,12 +1,15 @@
 //! Connections and their streams. Each stream delivers in order, and different streams overtake each other.
 
+use concord_checker::cluster::letter;
 use concord_pullsync::error::Reason;
 use concord_pullsync::message::Protocol;
 use concord_pullsync::process::{Connection, Input, Opening};
 use concord_pullsync::{Message, Output};
+use concord_search::model::MarkKind;
 
 use super::Cluster;
 use super::action::{Forgery, Lane, Request};
+use super::drawing::event;
 use super::properties::EXCHANGES_END;
 use super::space::{INVALID, Names, check_codec};
 use crate::world::{Violation, Witnessed, require};
@@ -75,7 +78,11 @@ pub(super) fn opener(stream: u32) -> u8 {
     (stream >> 4) as u8 & 0xf
 }
 
-fn lane(stream: u32) -> Lane {
+pub(super) fn serial(stream: u32) -> u32 {
+    stream >> 12
+}
+
+pub(super) fn lane(stream: u32) -> Lane {
     Lane((stream >> 8) as u8 & 0xf)
 }
 
@@ -152,11 +159,14 @@ impl Cluster {
             Output::Reset { stream } => (stream, Packet::End(stream, Reason::Reset)),
             _ => return Ok(()),
         };
-        if self.is_carried(stream) {
-            let link = self.link_mut(node, other_end(stream, node));
-            if !(link.is_stalled && packet.is_withheld(node)) {
-                link.packets.push(packet);
-            }
+        let peer = other_end(stream, node);
+        let is_withheld = self.link(node, peer).is_stalled && packet.is_withheld(node);
+        if self.is_carried(stream) && !is_withheld {
+            packet.tell_sent(node, peer);
+            self.link_mut(node, peer).packets.push(packet);
+        } else if !packet.is_bookkeeping() {
+            packet.tell_sent(node, peer);
+            packet.tell(MarkKind::Lost, node, peer);
         }
         Ok(())
     }
@@ -166,13 +176,20 @@ impl Cluster {
         let from = opener(stream);
         let opened_on = self.link(from, other_end(stream, from));
         opened_on.is_connected
-            && stream >> 12 > opened_on.opened_earlier[usize::from(lane(stream).0)].into()
+            && serial(stream) > opened_on.opened_earlier[usize::from(lane(stream).0)].into()
     }
 
     pub(super) fn stall(&mut self, from: u8, to: u8) {
-        let link = self.link_mut(from, to);
-        link.is_stalled = true;
-        link.packets.retain(|packet| !packet.is_withheld(from));
+        event(MarkKind::Fault, from);
+        self.link_mut(from, to).is_stalled = true;
+        self.lose_packets(from, to, |packet| packet.is_withheld(from));
+    }
+
+    fn lose_packets(&mut self, from: u8, to: u8, is_lost: impl Fn(&Packet) -> bool) {
+        let packets = &mut self.link_mut(from, to).packets;
+        for packet in packets.extract_if(.., |packet| is_lost(packet)) {
+            packet.tell(MarkKind::Lost, from, to);
+        }
     }
 
     /// Returns the request ID for the latest stream of a lane. It collides with those of other nodes, but those of a node
@@ -213,6 +230,13 @@ impl Cluster {
         }
     }
 
+    /// Returns whether the connection on which a node has asked for a stream is still up.
+    pub(super) fn can_open(&self, node: u8, opening: &Opening<Names>) -> bool {
+        let peer = host_of(opening.connection);
+        let link = self.link(node, peer);
+        link.is_connected && connection_number(peer, link.connections) == opening.connection
+    }
+
     fn finish_opening(
         &mut self,
         node: u8,
@@ -220,8 +244,7 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let peer = host_of(opening.connection);
-        let link = self.link(node, peer);
-        if !link.is_connected || connection_number(peer, link.connections) != opening.connection {
+        if !self.can_open(node, &opening) {
             return self.input(node, Input::Unopened(opening), witnessed);
         }
         let lane = Lane::of(opening.opener);
@@ -250,6 +273,7 @@ impl Cluster {
         match *packet {
             Packet::Open(opening) => self.input(from, Input::Unopened(opening), witnessed),
             Packet::Message(stream, ..) | Packet::End(stream, _) => {
+                packet.tell(MarkKind::Lost, from, to);
                 let reason = Reason::Timeout;
                 self.input(to, Input::Ended { stream, reason }, witnessed)
             }
@@ -263,6 +287,7 @@ impl Cluster {
         to: u8,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        event(MarkKind::Fault, from);
         let packets = &mut self.link_mut(from, to).packets;
         for packet in Vec::from_iter(packets.extract_if(.., |packet| packet.is_open())) {
             self.time_out(from, to, &packet, witnessed)?;
@@ -304,6 +329,9 @@ impl Cluster {
             // A crash may have emptied the link.
             if !self.link(from, to).packets.is_empty() {
                 let packet = self.link_mut(from, to).packets.remove(0);
+                if !packet.is_bookkeeping() {
+                    packet.tell(MarkKind::Message, from, to);
+                }
                 self.deliver(from, to, packet, witnessed)?;
             }
         }
@@ -321,6 +349,8 @@ impl Cluster {
         other: u8,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        self.tell_bookkeeping(other, one);
+        self.tell_bookkeeping(one, other);
         let mut rounds = 0;
         let mut packets = 0;
         while !self.is_silent(one, other) {
@@ -329,7 +359,9 @@ impl Cluster {
             require!(
                 EXCHANGES_END,
                 rounds < 100 * u32::from(self.chunks) && packets < MAX_PACKETS,
-                "the exchanges go on after {rounds} round trips with {packets} packets"
+                "the exchanges of {} and {} must end, but go on after {rounds} round trips with {packets} messages",
+                letter(one),
+                letter(other)
             );
             for (from, to) in [(one, other), (other, one)] {
                 packets += self.link(from, to).packets.len();
@@ -415,7 +447,7 @@ impl Cluster {
             link.is_identified = false;
             link.is_stalled = false;
             link.promised = None;
-            link.packets.retain(Packet::is_open);
+            self.lose_packets(from, to, |packet| !packet.is_open());
         }
     }
 
@@ -436,6 +468,7 @@ impl Cluster {
 
     /// Alters the oldest packet of a link that can be forged.
     pub(super) fn forge(&mut self, from: u8, to: u8, forgery: Forgery) {
+        event(MarkKind::Fault, from);
         self.excuse_searches();
         let core = self.hosts[usize::from(to)].core();
         let packets = &mut self.links[usize::from(from)][usize::from(to)].packets;
@@ -443,6 +476,10 @@ impl Cluster {
             .iter()
             .position(|packet| !packet.forgeries().is_empty())
             .expect("the forgery is enabled");
+        match forgery {
+            Forgery::Overtaken | Forgery::Repeated => {}
+            _ => packets[index].tell(MarkKind::Lost, from, to),
+        }
         let (head, tail) = packets.split_at_mut(index + 1);
         let Packet::Message(stream, message) = &mut head[index] else {
             return;
@@ -477,6 +514,10 @@ impl Cluster {
             (Forgery::Overtaken, _) if !tail.is_empty() => packets.swap(index, index + 1),
             _ => {}
         }
+        match forgery {
+            Forgery::Overtaken | Forgery::Omitted => {}
+            _ => packets[index].tell_sent(from, to),
+        }
     }
 
     /// Sends a whole request that no worker makes, as another implementation may. It reuses a request ID.
@@ -487,6 +528,7 @@ impl Cluster {
         request: Request,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        event(MarkKind::Fault, from);
         let ruid = self.ruid(from, to, Lane::LIVE);
         let next = self.host(to).store.contents.cursors[1] + 1;
         let pull = |bin, from, to, bits: &'static [u8]| {
@@ -505,7 +547,10 @@ impl Cluster {
                 for _ in 0..2 {
                     let stream = self.open(from, to, Lane::CANCEL, Protocol::Cancel, witnessed)?;
                     let message = Message::Cancel { ruid };
-                    self.input(to, Input::Message { stream, message }, witnessed)?;
+                    let packet = Packet::Message(stream, message);
+                    packet.tell_sent(from, to);
+                    packet.tell(MarkKind::Message, from, to);
+                    self.deliver(from, to, packet, witnessed)?;
                 }
                 pull(1, next, u64::MAX, &[0xff; 2])
             }

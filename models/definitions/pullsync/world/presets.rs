@@ -19,7 +19,7 @@ const A: u8 = 0;
 const B: u8 = 1;
 const C: u8 = 2;
 
-const SYNCED: &str = "the nodes start with four chunks of a, which they have synced";
+const SYNCED: &str = "all nodes start with the four chunks that were uploaded to a";
 
 /// Returns the summary and the registry entry of each preset, quickest first.
 pub fn models() -> Vec<(
@@ -60,7 +60,7 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Pullsync>> {
     Preset::new("pullsync/search", "", bounds)
         .after("the nodes start connected", |script| script.settle())
         .only(
-            "only a gets calls, which upload one chunk or delete the oldest",
+            "only a gets calls, each of which uploads one chunk or deletes its oldest one",
             |_, action| match *action {
                 At(node, Call::Upload(1) | Call::Delete(Pick::Oldest)) => node == A,
                 At(_, Call::Upload(_) | Call::Delete(_) | Call::Evict) => false,
@@ -102,13 +102,14 @@ fn uploaders() -> Preset {
     );
     Preset::new(
         "pullsync/uploaders",
-        "Checks the current core in every interleaving, while either node uploads a chunk and a stream is cut.",
+        "Checks the current core in every interleaving, while either node receives an upload and a message is lost.",
         &[("calls", 1), ("losses", 1)],
     )
     .full(&[("calls", 2)])
     .after("the nodes start connected", |script| script.settle())
     .only(
-        "each call uploads one chunk, only a stream with a packet in flight is cut, and a retry waits for all packets",
+        "each call uploads one chunk, a stream times out only if a message or its opening is lost, and a node retries \
+        only while no message is in flight",
         |_, action| match action { At(_, call) => *call == Call::Upload(1), Action::Expire(_) | Action::Refuse(..) => false, _ => true },
     )
     .reaches(
@@ -126,11 +127,11 @@ fn races() -> Preset {
         &[("calls", 2), ("max_page", 1)],
     )
     .full(&[("calls", 3)])
-    .after("the nodes start with one chunk of a, which they have synced", |script| {
+    .after("all nodes start with the one chunk that was uploaded to a", |script| {
         script.take(At(A, Call::Upload(1)));
         script.settle();
     })
-    .only("each call republishes that chunk, and a retry waits for all packets", |_, action| match action {
+    .only("each call uploads another payload for the initial chunk, and a node retries only while no message is in flight", |_, action| match action {
         At(_, call) => matches!(call, Call::Republish(Pick::Newest, Publication::Newer | Publication::Tied)),
         _ => false,
     })
@@ -170,7 +171,7 @@ fn removals() -> Preset {
     )
     .full(&[("calls", 2)])
     .after(
-        "the nodes have synced four chunks of a, which has just uploaded four more",
+        "all nodes start with four chunks, and a has just received four more",
         |script| {
             sync(script);
             fill(script);
@@ -208,7 +209,7 @@ fn evictions() -> Preset {
         &[("events", 3), ("preemptions", 0), ("replicas", 3), ("eviction_phases", 2)],
     )
     .full(&[("events", 4)])
-    .after("the nodes start as peers of a, and have synced its one chunk", |script| {
+    .after("all nodes start as peers of a, with the one chunk that was uploaded to a", |script| {
         // Only an uploader confirms an eviction, and in a larger ring, c is no peer of a.
         if script.setup.size::<u8>("clones") == 0 {
             for node in script.world().nodes().skip(1) {
@@ -218,7 +219,7 @@ fn evictions() -> Preset {
         script.take(At(A, Call::Upload(1)));
         script.settle();
     })
-    .only("only b and c evict, only a and b republish, and only a crashes", |_, action| {
+    .only("only b and c evict, only a and b receive new payloads, and only a crashes", |_, action| {
         matches!(
             action,
             At(B | C, Call::Evict)
@@ -237,7 +238,7 @@ fn batches() -> Preset {
     )
     .full(&[("events", 3)])
     .after(
-        "a starts with a chunk of two batches, and with two chunks that b has rejected",
+        "a starts with a chunk that has stamps of two batches, and with two chunks whose stamps b has rejected",
         |script| {
             script.take(At(A, Call::UploadPaidTwice));
             script.take(At(A, Call::UploadForeign));
@@ -245,7 +246,8 @@ fn batches() -> Preset {
         },
     )
     .only(
-        "calls only restamp, republish or revert chunks, and only b restarts, with other batches",
+        "each call gives a chunk another stamp, another payload or its first version again, and only b restarts, to \
+        accept other batches",
         |_, action| {
             matches!(
                 action,
@@ -273,7 +275,7 @@ fn damage() -> Preset {
         script.take(At(A, Call::Upload(20)))
     })
     .only(
-        "only a has bad records, uploads chunks or loses its store",
+        "only a has invalid or damaged chunks, receives uploads or loses its store",
         |_, action| match action {
             At(A, Call::Upload(4) | Call::PutLatest(Mode::Upload))
             | Restarts(A, Restart::LoseStore) => true,
@@ -296,7 +298,7 @@ fn cancels() -> Preset {
     )
     .full(&[("events", 3)])
     .after(
-        "the nodes start with four chunks of a, which serves c but has yet to identify it",
+        "a starts with four chunks, and has served its peers, but has yet to learn which process c is",
         |script| {
             let third = third(script);
             fill(script);
@@ -309,7 +311,8 @@ fn cancels() -> Preset {
         },
     )
     .only(
-        "only a uploads, evicts or shuts down, and the other faults are odd requests, timeouts and a disconnect of a and c",
+        "only a receives uploads, evicts or shuts down, and the other faults are unusual or invalid requests, \
+        timeouts and a broken connection of a and c",
         |_, action| {
             matches!(
                 action,
@@ -332,7 +335,8 @@ fn store_errors() -> Preset {
     .full(&[("events", 3)])
     .after(SYNCED, sync)
     .only(
-        "one failure is armed at a time, and then meets an upload, a removal, a new depth or a restart of a",
+        "only one failure of a store is pending at a time, and only then can a receive uploads or restart, and b \
+        remove chunks or change its depth",
         |cluster, action| match action {
             Action::Inject(_) => cluster.faults.is_empty(),
             At(A, Call::Upload(4) | Call::Republish(Pick::Newest, Publication::Newer))
@@ -352,7 +356,7 @@ fn stores() -> Preset {
     )
     .full(&[("events", 4)])
     .after(
-        "the nodes have synced four chunks of a before its backup, and one after it",
+        "all nodes start with five chunks that were uploaded to a, whose backup has only the first four",
         |script| {
             fill(script);
             script.take(Restarts(A, Restart::Backup));
@@ -361,7 +365,7 @@ fn stores() -> Preset {
         },
     )
     .only(
-        "only a uploads, is backed up, restarts, or has its store replaced",
+        "only a receives uploads, is backed up, restarts, or has its store replaced",
         |_, action| {
             matches!(
                 action,
@@ -383,7 +387,7 @@ fn reconnects() -> Preset {
     .full(&[("events", 3)])
     .after(SYNCED, sync)
     .only(
-        "only a uploads or restarts, and the connection can break",
+        "only a receives uploads or restarts, and the connection can break",
         |_, action| {
             use Restart::*;
             matches!(
@@ -405,7 +409,8 @@ fn rebuilds() -> Preset {
     )
     .full(&[("events", 4)])
     .after(
-        "the nodes have synced chunks of both, some with two stamps or a rejected one, and a now has the depth 2",
+        "a and b start synced after uploads to both, some with two stamps or a rejected one, and a now pulls only the \
+        bins from 2",
         |script| {
             script.take(At(A, Call::UploadPaidTwice));
             script.take(At(B, Call::UploadPaidTwice));
@@ -418,7 +423,7 @@ fn rebuilds() -> Preset {
         },
     )
     .only(
-        "the only faults are rebuilds, only a deletes or evicts, and only b uploads a chunk again",
+        "the only faults are rebuilds of damaged stores, only a deletes or evicts, and only b receives a chunk again",
         |_, action| {
             matches!(
                 action,
@@ -443,7 +448,7 @@ fn repairs() -> Preset {
     )
     .full(&[("faults", 2)])
     .after(
-        "a has just lost two chunks that b holds, one with its address, and both nodes have the depth 3",
+        "a has just lost two chunks that b holds, and also the address of one of them, and both nodes pull only bin 3",
         |script| {
             script.take(At(A, Call::Upload(5)));
             script.settle();
@@ -472,14 +477,14 @@ fn clones() -> Preset {
     )
     .full(&[("events", 2)])
     .after(
-        "a and its clone start with different chunks, and all nodes have the depth 2",
+        "a and its clone start with different chunks, and all nodes pull only the bins from 2",
         |script| {
             set_depth(script, 2);
             fill(script);
             script.take(At(third(script), Call::Upload(4)));
         },
     )
-    .only("the event is an upload, a broken connection or a crash of a", |_, action| {
+    .only("the only calls and faults are uploads, broken connections and crashes of a", |_, action| {
         matches!(action, At(A | C, Call::Upload(1)) | Action::Disconnect(..) | Restarts(A, Restart::Kill))
     })
     .reaches("alias_pulled", &[NAMES_IDENTIFY_PROCESSES, SEALED_IMPLIES_PRESENT, EVENTUAL_REPLICATION])
@@ -494,7 +499,8 @@ fn neighbours() -> Preset {
     .full(&[("faults", 2)])
     .after(SYNCED, sync)
     .only(
-        "only a and b upload, only c evicts, and the only faults are stalls towards c and a partition of a and c",
+        "only a and b receive uploads, only c evicts, and the only faults are that a peer stops delivering chunks to \
+        c, and a partition of a and c",
         |_, action| {
             matches!(
                 action,
@@ -513,12 +519,13 @@ fn neighbours() -> Preset {
 fn deferrals() -> Preset {
     Preset::new(
         "pullsync/deferrals",
-        "Checks the current core with one event at any point while c waits for a stalled peer's chunks, which b offers too.",
+        "Checks the current core with one event at any point while c waits for a stalled peer's chunks, which b \
+        offers too.",
         &[("events", 1), ("preemptions", 1), ("replicas", 3)],
     )
     .full(&[("events", 2)])
     .after(
-        "three connected nodes have the depth 2, and a uploads eight chunks, but delivers none to c",
+        "three connected nodes pull only the bins from 2, and a has just received eight chunks, but delivers none to c",
         |script| {
             set_depth(script, 2);
             script.settle();
@@ -527,7 +534,7 @@ fn deferrals() -> Preset {
         },
     )
     .only(
-        "the event is a call of c, a deletion at b, a timeout at c, or a fault of a link to c",
+        "the only calls and faults are calls at c, deletions at b, timeouts at c, and faults of the connections to c",
         |_, action| {
             matches!(
                 action,

@@ -10,6 +10,7 @@ use super::Cluster;
 use super::host::has_cursors;
 use super::network::{host_of, opener, other_end};
 use super::space::{BINS, Names, order, show_peer};
+use super::wording::show_stream;
 use crate::comparisons::comparison;
 use crate::world::{Requirement, Violation, require};
 
@@ -232,7 +233,7 @@ impl Cluster {
                     own.is_indexed(address)
                         || own.history.deleted.contains(&address)
                         || theirs.chunk(address).is_some_and(is_rejected),
-                    "{} lacks chunk {address}, but has sealed its ID {id} in bin {bin} of {}",
+                    "{} has sealed ID {id} in bin {bin} of {} as synced, so it must hold #{address}, but lacks it",
                     letter(node),
                     letter(peer)
                 );
@@ -293,7 +294,7 @@ impl Cluster {
                     .any(|connection| host_of(connection) == peer)
                 {
                     return Err(format!(
-                        "{} never ends its search of {}",
+                        "{} never ends its search for lost chunks at {}",
                         letter(node),
                         letter(peer)
                     ));
@@ -348,13 +349,21 @@ impl Cluster {
                 }
                 let server = self.host(peer);
                 if running.worker == Worker::Hist || !server.streams.open.contains(stream) {
-                    return Err(format!("at {}, {running:?} never ends", letter(node)));
+                    return Err(format!(
+                        "{}'s exchange on the {} never ends",
+                        letter(node),
+                        show_stream(*stream, node)
+                    ));
                 }
             }
             for (stream, open) in host.streams.open.iter() {
                 let mut exchanges = self.host(opener(*stream)).core().exchanges();
                 if !open.has_want && !exchanges.any(|(other, _)| other == stream) {
-                    return Err(format!("at {}, {open:?} never ends", letter(node)));
+                    return Err(format!(
+                        "{} never closes the {}, although no exchange uses it",
+                        letter(node),
+                        show_stream(*stream, node)
+                    ));
                 }
             }
         }

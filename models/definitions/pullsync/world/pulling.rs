@@ -1,5 +1,7 @@
 //! The oracle for a node's peers, workers and writes (spec 9). It follows the core's inputs, and checks its outputs.
 
+use std::fmt::{self, Display};
+
 use concord_base::map::FlatMap;
 use concord_pullsync::epoch::Epoch;
 use concord_pullsync::error::Reason;
@@ -12,8 +14,11 @@ use super::host::Observed;
 use super::properties::{
     CANCELS_FAILURES, EXCHANGE_OUTCOME, REQUESTS_MISSING_ONLY, WORKERS_EXACT, WRITES_IN_ORDER,
 };
-use super::space::{BINS, Names};
+use super::space::{BINS, Names, show_peer};
 use super::store::{Store, Write};
+use super::wording::{show_messages, show_range};
+use crate::pullsync::names;
+use crate::violation::joined;
 use crate::world::{Violation, Witnessed, require};
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
@@ -33,6 +38,16 @@ pub(super) enum Cursors {
     Opening,
     Fetching(u32),
     Known([u64; BINS as usize]),
+}
+
+impl Display for Cursors {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Cursors::Unknown => write!(f, "unknown"),
+            Cursors::Opening | Cursors::Fetching(_) => write!(f, "being fetched"),
+            Cursors::Known(cursors) => write!(f, "{cursors:?}"),
+        }
+    }
 }
 
 /// The effects that an input requires unless the store fails.
@@ -290,7 +305,7 @@ impl Pulling {
                     require!(
                         CANCELS_FAILURES,
                         cancels > 0,
-                        "request {ruid} is cancelled, but has not failed"
+                        "the exchange with ruid {ruid} is cancelled, but has not failed"
                     );
                     cancels = cancels.saturating_sub(1);
                 }
@@ -302,7 +317,14 @@ impl Pulling {
                     require!(
                         WORKERS_EXACT,
                         cursors == Some(Cursors::Unknown) && !self.is_closed,
-                        "a needless fetch begins, with the cursors {cursors:?}"
+                        "the cursors of {} are fetched needlessly, while they are {}{}",
+                        show_peer(peer),
+                        cursors.map_or("not tracked".to_owned(), |it| it.to_string()),
+                        if self.is_closed {
+                            " and the node shuts down"
+                        } else {
+                            ""
+                        }
                     );
                 }
                 Output::Open {
@@ -316,7 +338,8 @@ impl Pulling {
                     require!(
                         EXCHANGE_OUTCOME,
                         are_stored,
-                        "{addresses:?} are reported as received, but not stored"
+                        "{{{}}} are reported as received, but not all are stored",
+                        names::chunks(addresses)
                     );
                 }
                 _ => {}
@@ -326,7 +349,7 @@ impl Pulling {
             require!(
                 EXCHANGE_OUTCOME,
                 exchange.due.is_none(),
-                "{exchange:?} does not end"
+                "{exchange}, but does not end"
             );
         }
         self.exchanges.retain(|_, exchange| exchange.due.is_none());
@@ -344,7 +367,7 @@ impl Pulling {
         require!(
             EXCHANGE_OUTCOME,
             stream.is_some(),
-            "{key:?} has no exchange to end"
+            "{key} reports the end of an exchange, but has none"
         );
         let Some(exchange) = stream.and_then(|stream| self.exchanges.remove(&stream)) else {
             return Ok(None);
@@ -376,8 +399,9 @@ impl Pulling {
         require!(
             WORKERS_EXACT,
             cursor.is_some(),
-            "{key:?} exists at depth {} with the cursors {cursors:?}",
-            self.depth
+            "{key} must not exist, because the depth is {} and the peer's cursors are {}",
+            self.depth,
+            cursors.map_or("not tracked".to_owned(), Cursors::to_string)
         );
         Ok(cursor.unwrap_or(0))
     }
@@ -391,7 +415,7 @@ impl Pulling {
         require!(
             WORKERS_EXACT,
             !self.is_running(key) && !self.is_closed,
-            "{key:?} starts twice, or on a closed node"
+            "{key} starts twice, or while the node shuts down"
         );
         let cursor = self.cursor(key)?;
         let Range { from, to } = range;
@@ -410,7 +434,9 @@ impl Pulling {
         require!(
             REQUESTS_MISSING_ONLY,
             is_missing,
-            "{key:?} requests {from}..={to}, with the cursor {cursor} and the sealed IDs {sealed:?}"
+            "{key} must request unsealed IDs on its side of the cursor {cursor}, but requests {}, while {{{}}} are sealed",
+            show_range(from, to),
+            names::ids(sealed)
         );
         self.opening.insert(key, range);
         Ok(())
@@ -446,7 +472,12 @@ impl Pulling {
             require!(
                 WORKERS_EXACT,
                 is_right,
-                "{key:?} wrongly counts as {state:?}, with the cursor {cursor}"
+                "{key} counts as {}",
+                match state {
+                    WorkerState::Running => "running, but has no exchange",
+                    WorkerState::Failed => "failed, but has an exchange",
+                    WorkerState::Finished => "finished, but has IDs left to pull",
+                }
             );
             needs_retry |= state == WorkerState::Failed;
             count += 1;
@@ -465,7 +496,12 @@ impl Pulling {
         require!(
             WORKERS_EXACT,
             seen.core.has_retries() == needs_retry,
-            "`has_retries` does not return {needs_retry}"
+            "the retry timer {}",
+            if needs_retry {
+                "is off, although a worker or a fetch has failed"
+            } else {
+                "runs, although nothing has failed"
+            }
         );
         let is_retry = matches!(seen.input, Input::Change { .. }) && !seen.has_failed;
         require!(
@@ -508,8 +544,9 @@ impl Required {
         require!(
             WRITES_IN_ORDER,
             writes == self.writes,
-            "the writes are {writes:?} instead of {:?}",
-            self.writes
+            "the writes are [{}], expected [{}]",
+            joined(&writes, ", "),
+            joined(&self.writes, ", ")
         );
         let requests = Vec::from_iter(seen.outputs.iter().filter_map(|output| match output {
             Output::Send { message, .. } if !is_reply(message) => Some(message.clone()),
@@ -518,8 +555,9 @@ impl Required {
         require!(
             REQUESTS_MISSING_ONLY,
             requests == self.messages || seen.has_failed && requests.is_empty(),
-            "the puller sends {requests:?} instead of {:?}",
-            self.messages
+            "the puller sends {}, expected {}",
+            show_messages(&requests),
+            show_messages(&self.messages)
         );
         Ok(())
     }

@@ -43,8 +43,9 @@ impl Cluster {
         require!(
             REPAIR_RESTORES,
             missing.chunks == lost,
-            "{} reports {missing:?}, but lacks {lost} listed chunks",
-            letter(node)
+            "{} reports {} chunks as missing after its repair, expected {lost}",
+            letter(node),
+            missing.chunks
         );
         let awaited = &self.host(node).awaited;
         require!(
@@ -70,7 +71,7 @@ impl Cluster {
                 require!(
                     REPAIR_RESTORES,
                     !has_address && highest_bin < host.process.depth(),
-                    "{} has searched {} without fetching its lost chunk {address}",
+                    "{} has searched {} without fetching its lost #{address}",
                     letter(node),
                     letter(peer)
                 );

@@ -7,21 +7,36 @@ use concord_pullsync::limits::EPOCHS;
 use concord_pullsync::process::repair::{self, LostChunks};
 use concord_pullsync::process::{Input, Options, rebuild, store};
 use concord_pullsync::{Chunk, Process, Settings};
+use concord_search::model::MarkKind;
 
 use super::Cluster;
 use super::action::{Loss, Restart};
+use super::drawing::{event, tell_stop};
 use super::host::Host;
 use super::properties::{CHUNKS_SURVIVE, MATCHES_STORE};
 use super::space::{FOREIGN_BATCH, Names, batches};
 use super::store::{Access, Store};
 use super::tables::{Contents, Damaged};
+use super::wording::show_entries;
 use crate::shared::Shared;
+use crate::story;
+use crate::violation::joined;
 use crate::world::{Violation, Witnessed, require};
 
 impl Cluster {
     /// Replaces a node's process. Its peers have yet to notice that their connections are gone.
     pub(super) fn restart(&mut self, node: u8, restart: Restart) -> Result<(), Violation> {
+        tell_stop(node, restart, self.host(node).is_down);
         self.drop_links(node);
+        // The new process gets its first input even if its machine stays down.
+        let verdict = story::untold(|| self.replace_process(node, restart));
+        if !self.host(node).is_down {
+            event(MarkKind::Start, node);
+        }
+        verdict
+    }
+
+    fn replace_process(&mut self, node: u8, restart: Restart) -> Result<(), Violation> {
         let peers = self.nodes();
         let peers = Vec::from_iter(peers.filter(|peer| self.link(node, *peer).is_reachable));
         // Nodes may share one list of peers, so every other one has itself at the end of its list.
@@ -93,10 +108,7 @@ impl Host {
     fn stop(&mut self, restart: Restart) -> Result<(), Violation> {
         use Restart::*;
         let store = &mut self.store;
-        if matches!(
-            restart,
-            Clean | Backup | AcceptBatch | SwapBatch | AcceptLoss | Often
-        ) {
+        if restart.is_clean() {
             let stopped = self.process.stop(&mut Access::new(store, &mut Vec::new()));
             stopped.expect("no fault is injected");
         }
@@ -115,7 +127,7 @@ impl Host {
             Rebuild => store.rebuild(Loss::OldestChunk)?,
             Salvage(loss) => store.rebuild(loss)?,
         }
-        self.was_replaced |= matches!(restart, Restore | LoseStore | Rebuild | Salvage(_));
+        self.was_replaced |= restart.replaces_store();
         Ok(())
     }
 }
@@ -156,8 +168,10 @@ impl Store {
         require!(
             MATCHES_STORE,
             self.contents.epochs.split_last() == Some((&latest, kept)),
-            "the epochs are {:?} instead of {kept:?} and {latest:?}",
-            *self.contents.epochs
+            "the store's epochs begin at the cursors {:?}, expected the earlier {:?} and a new one at {:?}",
+            Vec::from_iter(self.contents.epochs.iter().map(|epoch| &epoch.cursors)),
+            Vec::from_iter(kept.iter().map(|epoch| &epoch.cursors)),
+            latest.cursors
         );
         Ok(())
     }
@@ -169,7 +183,8 @@ impl Store {
         require!(
             CHUNKS_SURVIVE,
             filled.is_ok(),
-            "the rebuild ends with {filled:?}"
+            "the rebuild must succeed, but fails: {}",
+            filled.err().unwrap_or_default()
         );
         (new.history.uploads).clone_from(&self.contents.history.uploads);
         let destroyed = &mut new.history.destroyed;
@@ -197,16 +212,21 @@ impl Store {
                     require!(
                         CHUNKS_SURVIVE,
                         now.is_indexed(*address) != now.history.destroyed.contains(address),
-                        "the rebuilt index is wrong about chunk {address}"
+                        "after the rebuild, #{address} must have an ID exactly if it is intact, but it has {}",
+                        if now.is_indexed(*address) {
+                            "one"
+                        } else {
+                            "none"
+                        }
                     );
                 }
             }
             _ => require!(
                 CHUNKS_SURVIVE,
                 now.index == before.index && now.cursors == before.cursors,
-                "the restart changes the index from {:?} to {:?}",
-                before.index,
-                now.index
+                "a restart must keep the index, but changes it from {} to {}",
+                show_index(before),
+                show_index(now)
             ),
         }
         if restart == Restart::AcceptLoss {
@@ -228,11 +248,19 @@ impl Store {
             require!(
                 CHUNKS_SURVIVE,
                 contents.is_repairing() || repair::is_lost(contents, address) == Ok(true),
-                "the store has forgotten that it lost chunk {address}"
+                "the store has forgotten that it lost #{address}"
             );
         }
         Ok(())
     }
+}
+
+fn show_index(contents: &Contents) -> String {
+    let bins = (0..).zip(contents.cursors).map(|(bin, cursor)| {
+        let entries = show_entries(contents.entries(bin));
+        format!("bin {bin} {entries} with the cursor {cursor}")
+    });
+    format!("[{}]", joined(bins, ", "))
 }
 
 /// Checks that a rebuild has kept the intact records, and dropped those that may be stale (spec 3.3).
@@ -241,12 +269,12 @@ fn check_rebuilt(old: &Contents, new: &Contents, has_lost_counters: bool) -> Res
         require!(
             CHUNKS_SURVIVE,
             new.stamps.get(address) == old.stamps.get(address),
-            "the rebuild changes the stamps of chunk {address}"
+            "the rebuild changes the stamps of #{address}"
         );
         require!(
             MATCHES_STORE,
             new.is_upload(*address) == old.is_upload(*address),
-            "the rebuild changes whether chunk {address} is an upload"
+            "the rebuild changes whether #{address} is an upload"
         );
     }
     require!(
@@ -259,7 +287,7 @@ fn check_rebuilt(old: &Contents, new: &Contents, has_lost_counters: bool) -> Res
     require!(
         MATCHES_STORE,
         new.sets.is_empty() && new.epochs.is_empty(),
-        "the rebuild keeps interval sets or epochs"
+        "the rebuild must drop all sealed IDs and epochs, but keeps some"
     );
     Ok(())
 }

@@ -1,5 +1,7 @@
 //! The oracle for a node's incoming streams (spec 3.1 and 8). It follows the core's inputs, and checks its outputs.
 
+use std::fmt::{self, Display};
+
 use concord_base::map::FlatMap;
 use concord_pullsync::error::Reason;
 use concord_pullsync::message::Protocol;
@@ -8,7 +10,8 @@ use concord_pullsync::{Input, Message, Output};
 
 use super::host::Observed;
 use super::properties::{ANSWERS_REQUESTS, DELIVERS_WANTED, MATCHES_STORE, REGISTRY_EXACT};
-use super::space::{Names, OVERSIZED};
+use super::space::{Names, OVERSIZED, show_peer};
+use super::wording::{show_messages, show_range};
 use crate::world::{Violation, Witnessed, require};
 
 /// The maximum number of pending cancels per peer.
@@ -47,6 +50,32 @@ struct Request {
 enum Ending {
     Finish,
     Reset,
+}
+
+impl Display for Incoming {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let peer = show_peer(self.peer);
+        match (self.protocol, self.request) {
+            (_, Some(Request { bin, from, to })) => {
+                write!(
+                    f,
+                    "{peer}'s request for {} in bin {bin}",
+                    show_range(from, to)
+                )
+            }
+            (Protocol::Pullsync, _) => write!(f, "{peer}'s request"),
+            (Protocol::Cursors, _) => write!(f, "{peer}'s request for the cursors"),
+            (Protocol::Cancel, _) => write!(f, "{peer}'s cancel"),
+        }
+    }
+}
+
+fn show_ending(ending: Option<Ending>) -> &'static str {
+    match ending {
+        None => "left open",
+        Some(Ending::Finish) => "ended",
+        Some(Ending::Reset) => "reset",
+    }
 }
 
 impl Serving {
@@ -183,7 +212,8 @@ impl Serving {
             require!(
                 REGISTRY_EXACT,
                 seen.core.expects(&stream).is_none(),
-                "{incoming:?} outlives its stream"
+                "the handler of {} outlives its stream",
+                incoming.map_or("a request".to_owned(), |it| it.to_string())
             );
         }
         let mut result = Ok(());
@@ -212,16 +242,17 @@ impl Serving {
             are_owned
                 && server.registered().count() == running
                 && server.handlers().count() == running,
-            "{running} handlers should run, but there are {} with the registry {:?}",
+            "{running} handlers should run, each registered under its ruid, but {} run, and the registered ruids are {:?}",
             server.handlers().count(),
-            Vec::from_iter(server.registered())
+            Vec::from_iter(server.registered().map(|((_, ruid), _)| ruid))
         );
         for (peer, expected) in (0..).zip(&self.pending) {
             let pending = server.pending(&peer);
             require!(
                 REGISTRY_EXACT,
                 pending.iter().eq(expected),
-                "the pending cancels are {pending:?} instead of {expected:?}"
+                "the pending cancels of {} have the ruids {pending:?}, expected {expected:?}",
+                show_peer(peer)
             );
         }
         Ok(())
@@ -261,7 +292,9 @@ impl Incoming {
         require!(
             ANSWERS_REQUESTS,
             ending == self.due || seen.has_failed && ending == Some(Ending::Reset),
-            "{self:?} has the ending {ending:?}"
+            "the stream of {self} must be {}, but is {}",
+            show_ending(self.due),
+            show_ending(ending)
         );
         match ending {
             Some(Ending::Finish) => self.check_replies(&replies, seen)?,
@@ -269,7 +302,7 @@ impl Incoming {
             Some(Ending::Reset) => require!(
                 REGISTRY_EXACT,
                 seen.core.expects(&own).is_none(),
-                "{self:?} outlives its reset"
+                "the handler of {self} outlives its reset"
             ),
             None => {}
         }
@@ -280,7 +313,7 @@ impl Incoming {
         require!(
             ANSWERS_REQUESTS,
             self.request.is_some() && self.offer.is_none(),
-            "{self:?} gets an offer"
+            "{self} gets a second offer, or one before its get_range"
         );
         self.offer = Some(hashes.to_vec());
         if hashes.is_empty() {
@@ -305,9 +338,9 @@ impl Incoming {
             require!(
                 MATCHES_STORE,
                 is_current,
-                "the reply is {replies:?}, but the store has {:?} and {:?}",
+                "the reply must have the store's epochs and its cursors {:?}, but is {}",
                 contents.cursors,
-                *contents.epochs
+                show_messages(replies)
             );
         } else if let (Some(offer), Some(want)) = (&self.offer, &self.want) {
             let mut expected = Vec::new();
@@ -328,7 +361,9 @@ impl Incoming {
             require!(
                 DELIVERS_WANTED,
                 replies == expected,
-                "the server sends {replies:?} instead of {expected:?}"
+                "the server sends {}, expected {} with all their stamps",
+                show_messages(replies),
+                show_messages(&expected)
             );
         }
         Ok(())
@@ -344,7 +379,7 @@ impl Incoming {
             require!(
                 ANSWERS_REQUESTS,
                 is_incomplete && (found == 0 || self.has_timer),
-                "{self:?} waits with {found} entries"
+                "{self} must get an offer or a timer for one, but waits with {found} chunks"
             );
         }
         Ok(())

@@ -10,6 +10,7 @@ use concord_pullsync::{Address, Batches, Message, Real, Space, wire};
 use serde::Serialize;
 
 use super::properties::CODEC_ROUND_TRIP;
+use super::wording::show_message;
 use crate::world::{Violation, require};
 
 pub(super) const BINS: u8 = 4;
@@ -168,7 +169,8 @@ pub(super) fn check_codec(message: &Message<Names>, cut: usize) -> Result<(), Vi
     require!(
         CODEC_ROUND_TRIP,
         waits && read == Some(sent) && reader.rest().is_empty(),
-        "{message:?} is not read as it was written"
+        "the {} is not read from its frame as it was written",
+        show_message(message)
     );
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! A node's store: the core's transactions on a disk that loses unsynced commits, with injected failures.
 
 use std::cell::{Cell, RefCell};
+use std::fmt::{self, Display};
 use std::num::NonZeroU64;
 
 use concord_pullsync::epoch::Epoch;
@@ -16,10 +17,13 @@ use super::host::Oracles;
 use super::properties::{
     CHUNKS_SURVIVE, IDS_UNIQUE, INTERVALS_NORMAL, MATCHES_STORE, UPLOADS_NOT_EVICTED,
 };
-use super::space::{CORRUPT, Names, OVERSIZED, batch, bin_at, is_valid, stamp_of};
+use super::space::{CORRUPT, Names, OVERSIZED, batch, bin_at, is_valid, show_peer, stamp_of};
 use super::tables::{Contents, Refusal, Sealed};
 use super::versions::Summary;
+use super::wording::show_versions;
+use crate::pullsync::names;
 use crate::shared::Shared;
+use crate::violation::joined;
 use crate::world::{Violation, require};
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -128,7 +132,8 @@ impl Store {
                 now.places.get(address) == Some(place)
                     && id <= now.cursors[bin]
                     && (is_fresh || before.index.get(place) == Some(address)),
-                "chunk {address} has the ID {id} in bin {bin}, whose cursor goes from {} to {}",
+                "#{address} must have one ID, which is its old one or a new one above the old cursor, but has the ID \
+                {id} in bin {bin}, whose cursor goes from {} to {}",
                 before.cursors[bin],
                 now.cursors[bin]
             );
@@ -148,14 +153,15 @@ impl Store {
         require!(
             IDS_UNIQUE,
             mode == Mode::Cache || chunks.iter().all(is_entered),
-            "one of {chunks:?} gets no ID"
+            "each of {} must get an ID, but one gets none",
+            names::chunks(chunks.iter().map(|chunk| chunk.address))
         );
         for Chunk { address, .. } in chunks {
             require!(
                 UPLOADS_NOT_EVICTED,
                 self.contents.is_upload(*address)
                     || !self.contents.history.uploads.contains(address),
-                "the upload of chunk {address} is marked as evictable"
+                "#{address} is marked as evictable, although it is an upload"
             );
         }
         let mut reference = Records::of(before);
@@ -172,7 +178,11 @@ impl Store {
         require!(
             MATCHES_STORE,
             placed == expected && reference == Records::of(&self.contents),
-            "the store differs from the reference after a put of {chunks:?} in mode {mode:?}"
+            "after the write \"{}\", the store answers [{}] and holds {}, expected [{}] and {reference}",
+            Write::Put(mode, chunks.to_vec()),
+            joined(placed.iter().map(show_placed), ", "),
+            Records::of(&self.contents),
+            joined(expected.iter().map(show_placed), ", ")
         );
         Ok(())
     }
@@ -182,7 +192,7 @@ impl Store {
         require!(
             IDS_UNIQUE,
             !self.contents.is_indexed(address),
-            "chunk {address} keeps its ID after its deletion"
+            "#{address} keeps its ID after its deletion"
         );
         let mut reference = Records::of(before);
         reference
@@ -191,7 +201,9 @@ impl Store {
         require!(
             MATCHES_STORE,
             existed == before.chunk(address).is_some() && reference == Records::of(&self.contents),
-            "the store differs from the reference after the deletion of chunk {address}"
+            "after the deletion of #{address}, the store answers that it was {} and holds {}, expected {reference}",
+            if existed { "present" } else { "absent" },
+            Records::of(&self.contents)
         );
         Ok(())
     }
@@ -270,8 +282,27 @@ impl Records {
     }
 }
 
+impl Display for Records {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let records = self.list.iter().map(|(chunk, version, id)| match id {
+            Some(id) => format!("#{} (ID {id}, {version})", chunk.address),
+            None => format!("#{} (cached, {version})", chunk.address),
+        });
+        let records = joined(records, ", ");
+        write!(f, "{{{records}}} with the cursors {:?}", self.cursors)
+    }
+}
+
+fn show_placed(placed: &Placed) -> String {
+    let age = if placed.exists { "known" } else { "new" };
+    match placed.bin_id {
+        Some(id) => format!("{age} with ID {id} in bin {}", placed.bin),
+        None => format!("{age} without an ID in bin {}", placed.bin),
+    }
+}
+
 /// A successful write of the core.
-#[derive(Debug, PartialEq)]
+#[derive(PartialEq)]
 pub(super) enum Write {
     Put(Mode, Vec<Chunk<Names>>),
     Delete(u8),
@@ -280,10 +311,35 @@ pub(super) enum Write {
     Meet { peer: u8, epoch: Option<u64> },
 }
 
+impl Display for Write {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Write::Put(Mode::Upload, chunks) => {
+                write!(f, "store uploaded {}", show_versions(chunks))
+            }
+            Write::Put(Mode::Sync, chunks) => write!(f, "store pulled {}", show_versions(chunks)),
+            Write::Put(Mode::Cache, chunks) => write!(f, "cache {}", show_versions(chunks)),
+            Write::Delete(address) => write!(f, "delete #{address}"),
+            Write::Seal { peer, bin, ids } => {
+                let (ids, peer) = (names::ids(ids), show_peer(*peer));
+                write!(f, "seal {{{ids}}} in bin {bin} of {peer}")
+            }
+            Write::Unseal { peer, bin } => write!(f, "unseal bin {bin} of {}", show_peer(*peer)),
+            Write::Meet {
+                peer,
+                epoch: Some(epoch),
+            } => {
+                write!(f, "save epoch {epoch:x} of {}", show_peer(*peer))
+            }
+            Write::Meet { peer, .. } => write!(f, "forget the epoch of {}", show_peer(*peer)),
+        }
+    }
+}
+
 /// A process's access to its store during one call.
 pub(super) struct Access<'a> {
     pub(super) store: &'a mut Store,
-    faults: RefCell<&'a mut Vec<Fault>>,
+    pub(super) faults: RefCell<&'a mut Vec<Fault>>,
     /// The fault that has struck in the current step of the core.
     pub(super) struck: Cell<Option<Fault>>,
     pub(super) writes: Vec<Write>,
@@ -342,7 +398,9 @@ impl<'a> Access<'a> {
             require!(
                 MATCHES_STORE,
                 store.contents.sets.len() as u64 + count == before.sets.len() as u64,
-                "{count} is not the number of deleted sets"
+                "the store reports {count} unsealed bins, but its bins with sealed IDs go from {} to {}",
+                before.sets.len(),
+                store.contents.sets.len()
             );
             Ok(())
         });
@@ -355,7 +413,7 @@ fn check_normal(Sealed { set, ids }: &Sealed) -> Result<(), Violation> {
         INTERVALS_NORMAL,
         runs.count() == set.ranges().count()
             && IntervalSet::decode(set.encode().as_bytes()).as_ref() == Ok(set),
-        "the set {set:?} is stored as {}",
+        "the sealed IDs {set:?} must be merged ranges that survive their text, but are stored as {:?}",
         set.encode()
     );
     Ok(())

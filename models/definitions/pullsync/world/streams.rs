@@ -8,6 +8,8 @@ use concord_pullsync::{Input, Message, Output};
 use super::host::Observed;
 use super::properties::{FETCHED_FROM_ONE_PEER, SLOW_PEER_ISOLATED, TOPMOST_BACKED};
 use super::space::{Names, show_peer};
+use super::wording::{show_entries, show_range};
+use crate::pullsync::names;
 use crate::world::{Violation, require};
 
 /// The number of timer periods for which a puller must wait for a chunk before it asks a second peer.
@@ -155,7 +157,7 @@ impl Streams {
             require!(
                 SLOW_PEER_ISOLATED,
                 self.answered.get(&(own.peer, bin)) >= Some(&own.topmost),
-                "the first offer of ID {} in bin {bin} of {} waits as a whole",
+                "the first offer of ID {} in bin {bin} of {} must be answered at once, but is deferred",
                 own.topmost,
                 show_peer(own.peer)
             );
@@ -180,7 +182,7 @@ impl Streams {
                     FETCHED_FROM_ONE_PEER,
                     own.periods >= TIMEOUT_PERIODS
                         || !others.any(|other| other.awaited.contains(address)),
-                    "chunk {address} is wanted from {}, although another peer is delivering it",
+                    "#{address} is wanted from {}, although another peer is delivering it",
                     show_peer(own.peer)
                 );
                 wanted.push(*address);
@@ -190,7 +192,7 @@ impl Streams {
                     wanted.contains(address)
                         || seen.store.contents.is_indexed(*address)
                         || others.any(|other| other.wanted.contains(address)),
-                    "chunk {address} is not wanted from {}, although no other peer is delivering it",
+                    "#{address} is not wanted from {}, although no other peer is delivering it",
                     show_peer(own.peer)
                 );
             }
@@ -228,8 +230,12 @@ fn check_offer(
         is_exact
             && (from..=to.min(cursor)).contains(&topmost)
             && hashes.len() <= seen.core.settings().max_page,
-        "the offer for {from}..={to} is {hashes:?} up to {topmost}, but bin {bin} holds {:?}",
-        Vec::from_iter(contents.entries(bin))
+        "the offer for {} has {{{}}} up to ID {topmost}, but bin {bin} holds {} with the cursor {cursor}, and a page \
+        has at most {} chunks",
+        show_range(from, to),
+        names::chunks(hashes),
+        show_entries(contents.entries(bin)),
+        seen.core.settings().max_page
     );
     Ok(())
 }

@@ -47,10 +47,15 @@ impl Summary {
 
 impl Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "payload {}", self.data)?;
+        match self.data {
+            data if is_valid(data) => write!(f, "payload {data}")?,
+            _ => write!(f, "invalid data")?,
+        }
+        let mut link = "with";
         for (batch, serial) in self.serials.iter().enumerate() {
             if let Some(serial) = serial {
-                write!(f, " with serial {serial} of batch {batch}")?;
+                write!(f, " {link} stamp {serial} of batch {batch}")?;
+                link = "and";
             }
         }
         Ok(())
@@ -124,7 +129,7 @@ impl Cluster {
                 require!(
                     REQUESTS_MISSING_ONLY,
                     current != Ok(vec![*fingerprint]),
-                    "{} wants chunk {address}, although it holds the offered version",
+                    "{} wants #{address}, although it holds the offered version",
                     letter(node)
                 );
             }
@@ -158,7 +163,7 @@ impl Cluster {
             return Ok(());
         }
         Err(format!(
-            "for chunk {address}, {} keeps {own}, but {} has {theirs}",
+            "{} must get the version of #{address} that {} has, which is {theirs}, but keeps {own}",
             letter(node),
             letter(peer)
         ))

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use concord_checker::cluster::letter;
 use concord_pullsync::process::Input;
 use concord_pullsync::{Message as Sent, Mode, Output};
 
@@ -12,7 +11,6 @@ use super::host::Host;
 use super::network::Packet;
 use super::space::Names;
 use crate::view::{Event, Events, Message, Pullsync, Reader, Tally};
-use crate::violation::joined;
 
 /// The answers and the messages of a node, which only a user's model records.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
@@ -97,7 +95,8 @@ fn reading(cluster: &Cluster, host: &Host) -> Pullsync {
             .hosts
             .iter()
             .all(|peer| peer.store.accepts_any(version));
-        if host.store.is_bad(chunk.address) || !is_accepted {
+        // A drawing shows what the node itself reads, so only a user's properties see the peers' batches.
+        if host.store.is_bad(chunk.address) || cluster.audience.is_observed && !is_accepted {
             reading.invalid.insert(chunk.address);
         }
     }
@@ -128,24 +127,6 @@ fn kind_and_items(message: &Sent<Names>) -> (&'static str, usize) {
         Sent::Delivery(_) => ("delivery", 1),
         Sent::Cancel { .. } => ("cancel", 0),
     }
-}
-
-/// Describes a call with the names of its chunks, as the view has them.
-pub(super) fn describe(cluster: &Cluster, action: Action) -> Option<String> {
-    let Action::Call(node, call) = action else {
-        return None;
-    };
-    let next = |count| joined(cluster.next_addresses(count), ", ");
-    let picked = |pick| cluster.host(node).pick(pick).address;
-    let text = match call {
-        Call::Upload(1) => format!("uploads chunk {}", next(1)),
-        Call::Upload(count) => format!("uploads the chunks {}", next(count)),
-        Call::UploadInvalid => format!("uploads chunk {} with invalid data", next(1)),
-        Call::Delete(pick) => format!("deletes chunk {}", picked(pick)),
-        Call::Damage(pick, _) => format!("has damage in chunk {}", picked(pick)),
-        _ => return None,
-    };
-    Some(format!("{} {text}", letter(node)))
 }
 
 pub(super) fn events(action: Action, events: &mut Events) {

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 
-use crate::violation::braced;
+use concord_checker::cluster::letter;
 
-/// A pullsync node. One byte stands for the address of a chunk. The records of its size are its chunks and its
-/// synced intervals.
+use crate::pullsync::names::{chunks, ids};
+
+/// A pullsync node. One byte stands for the address of a chunk, which counterexamples write as `#17`. The records of
+/// its size are its chunks and its synced intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Pullsync {
@@ -29,12 +31,18 @@ pub struct Pullsync {
 
 impl Display for Pullsync {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "chunks {}", braced(&self.chunks))?;
+        write!(f, "chunks {{{}}}", chunks(&self.chunks))?;
         if !self.invalid.is_empty() {
-            write!(f, ", invalid {}", braced(&self.invalid))?;
+            write!(f, ", invalid {{{}}}", chunks(&self.invalid))?;
         }
         if !self.waiting.is_empty() {
-            write!(f, ", waiting {}", braced(&self.waiting))?;
+            write!(f, ", waiting {{{}}}", chunks(&self.waiting))?;
+        }
+        let mut prefix = "sealed ";
+        for (&(peer, bin), sealed) in self.synced.iter().filter(|(_, ids)| !ids.is_empty()) {
+            let peer = letter(peer as u8);
+            write!(f, ", {prefix}{{{}}} in bin {bin} of {peer}", ids(sealed))?;
+            prefix = "";
         }
         Ok(())
     }
