@@ -46,17 +46,19 @@ pub const SYSTEM: System = System {
     ],
 };
 
-const IN_MEMORY: &str = "Checks the current core, `counter::Process`, on a store in memory.";
+const CRDT: &str =
+    "Checks the current core as a CRDT, whose updates arrive in any order and more than once.";
+const NETWORK: &str = "Checks the current core on a network with handshakes and heartbeats, while a node loses its disk.";
 const PLAIN: &str = "Checks the current core's plain type: three `PnCounters` count, lose deltas, pull and restart.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
         checking_upstream(reference::clusters()),
         checking_upstream([reference::reads::model()]),
-        checking(IN_MEMORY, [crdt::model()]),
+        checking(CRDT, [crdt::model()]),
         checking(PLAIN, [deltas::model()]),
         presets(world::presets()),
-        checking(IN_MEMORY, [network::model()]),
+        checking(NETWORK, [network::model()]),
         presets(world::log::presets()),
     ];
     groups.into_iter().flatten().collect()

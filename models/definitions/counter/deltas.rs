@@ -4,12 +4,14 @@ use std::array;
 
 use concord_checker::registry::Precompiled;
 use concord_counter::{CounterSummary, Direction, Generation, PnCounters, SavedCounters};
-use concord_search::model::Checkable;
+use concord_search::model::{Checkable, MarkKind};
 use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::lockstep::{self, Comparison, Pair, SeededBug, compare};
+use crate::story;
+use crate::violation::{braced, joined};
 
 /// Returns the model `counter/deltas`.
 pub fn model() -> Precompiled<impl Checkable> {
@@ -115,6 +117,7 @@ impl Ring {
         replica.totals[writer][sum] += amount;
         replica.is_changed[writer][sum] = true;
         self.used_sums = self.used_sums.max(sum + 1);
+        story::event(MarkKind::Local, &NAMES[node]);
         if push == Push::Later {
             return;
         }
@@ -124,6 +127,13 @@ impl Ring {
         let changes: Table<u64> = array::from_fn(|writer| {
             array::from_fn(|sum| replica.totals[writer][sum] * u64::from(is_changed[writer][sum]))
         });
+        if story::is_told() {
+            let kind = match push {
+                Push::Lost => MarkKind::Lost,
+                _ => MarkKind::Message,
+            };
+            story::at_once(kind, &NAMES[node], &NAMES[node + 1], &totals_text(&changes));
+        }
         if push == Push::Delivered {
             let next = &mut self.replicas[node + 1];
             next.counters.merge(&delta);
@@ -133,6 +143,9 @@ impl Ring {
 
     fn restart(&mut self, has_backup: bool) {
         let backup = self.backup.take().expect("a replica restarts once");
+        story::event(MarkKind::Crash, &NAMES[0]);
+        story::event(MarkKind::Fault, &NAMES[0]);
+        story::event(MarkKind::Start, &NAMES[0]);
         self.replicas[0] = if has_backup {
             let counters = SavedCounters::from(&backup.counters).restart(Generation([2; 16]));
             Replica {
@@ -143,6 +156,24 @@ impl Ring {
             Replica::new(0, if self.reuses_generation { 1 } else { 2 })
         };
     }
+}
+
+/// Describes each of the [`SUMS`] that is not 0, such as `x: +2`.
+fn sum_texts(sums: [u128; SUMS.len()]) -> impl Iterator<Item = String> {
+    let used = SUMS.into_iter().zip(sums).filter(|(_, sum)| *sum > 0);
+    used.map(|((key, direction), sum)| format!("{key}: {}{sum}", ['+', '-'][direction as usize]))
+}
+
+fn sums_text(sums: &[u128; SUMS.len()]) -> String {
+    braced(sum_texts(*sums))
+}
+
+fn totals_text(totals: &Table<u64>) -> String {
+    let writers = ["a", "b", "the restarted a"].into_iter().zip(totals);
+    let texts = writers.flat_map(|(writer, totals)| {
+        sum_texts(totals.map(u128::from)).map(move |sum| format!("{sum} of {writer}"))
+    });
+    joined(texts, ", ")
 }
 
 /// The amounts differ, so that one count cannot pass for another.
@@ -170,10 +201,10 @@ impl Pair for Ring {
     const KINDS: &[&str] = &["count", "pull", "restart"];
     const STEPS: u8 = 4;
     const RESTRICTIONS: &[&str] = &[
-        "a delta arrives at once or never",
-        "b only increments one key and loses no delta, and c never counts",
+        "the changes that a replica sends arrive at once or never",
+        "replica b only increments one key and its changes always arrive, and c never counts",
         "counts pass only from a to b, from b to c, and from c to a",
-        "only a restarts, and only once, with an empty disk or a backup of its first count",
+        "only replica a restarts, and only once, with an empty disk or a backup of its first count",
     ];
 
     fn new(_: &str, reuses_generation: bool) -> Self {
@@ -219,6 +250,13 @@ impl Pair for Ring {
         match action {
             Action::Count { node, sum, push } => self.count(node, sum, push),
             Action::Pull { from, to } => {
+                story::at_once(MarkKind::Message, &NAMES[to], &NAMES[from], &"summary");
+                story::at_once(
+                    MarkKind::Answer,
+                    &NAMES[from],
+                    &NAMES[to],
+                    &"missing totals",
+                );
                 let sender = self.replicas[from].clone();
                 self.replicas[to].pull(&sender);
             }
@@ -228,13 +266,18 @@ impl Pair for Ring {
             let replica = &mut self.replicas[node];
             replica.summary = replica.counters.summary();
             let subject = || format!("the sums of {name}");
-            compare!(subject(), replica.sums(), replica.expected_sums());
+            compare!(
+                subject(),
+                replica.sums(),
+                replica.expected_sums(),
+                sums_text
+            );
 
             let mut pulled = replica.clone();
             let peer = (node + NAMES.len() - 1) % NAMES.len();
             pulled.pull(&self.replicas[peer]);
-            let subject = || format!("the sums of {name} after a pull from {}", NAMES[peer]);
-            compare!(subject(), pulled.sums(), pulled.expected_sums());
+            let subject = || format!("the sums of {name} if it pulled from {} now", NAMES[peer]);
+            compare!(subject(), pulled.sums(), pulled.expected_sums(), sums_text);
         }
         Ok(())
     }
@@ -261,15 +304,24 @@ impl Pair for Ring {
             }
             Action::Pull { from, to } => format!("{} pulls from {}", NAMES[to], NAMES[from]),
             Action::Restart { has_backup: true } => "a restarts from its backup".to_owned(),
-            Action::Restart { has_backup: false } => "a loses its disk".to_owned(),
+            Action::Restart { has_backup: false } => "a loses its disk and restarts".to_owned(),
         }
+    }
+
+    fn describe_setup(_: &str) -> String {
+        "the replicas start, and a has incremented x by 1, which b has merged".to_owned()
+    }
+
+    fn views(&self) -> Vec<(String, String)> {
+        let replicas = NAMES.iter().zip(&self.replicas);
+        Vec::from_iter(
+            replicas.map(|(name, replica)| (name.to_string(), sums_text(&replica.sums()))),
+        )
     }
 
     fn displayed(&self) -> Value {
         readable::parts(array::from_fn::<_, 3, _>(|node| {
-            let values = ["x", "y", "z"]
-                .map(|key| format!("{key}={}", self.replicas[node].counters.difference(key)));
-            (NAMES[node], values.join(" ").into())
+            (NAMES[node], sums_text(&self.replicas[node].sums()).into())
         }))
     }
 }

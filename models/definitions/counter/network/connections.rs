@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::counter::host::{Host, Table};
-use crate::counter::world::{NAMES, entries_text, message_text};
-use crate::violation::violates;
+use crate::counter::world::{NAMES, entries_text, message_text, reply_text};
+use crate::violation::{joined, violates};
 
 type Effects = Vec<Effect<Connections>>;
 
@@ -37,6 +37,12 @@ impl Disk {
     pub(super) fn sum(&self) -> u64 {
         self.0.values().map(|version| version.total).sum()
     }
+}
+
+/// Lists the increments of which a sum consists.
+pub(super) fn amounts_text(sum: u64) -> String {
+    let amounts = (0..u64::BITS).map(|bit| 1 << bit);
+    joined(amounts.filter(|amount| sum & amount != 0), " and by ")
 }
 
 /// A call that adds this amount, a power of two.
@@ -330,8 +336,10 @@ impl Protocol for Connections {
         history.has_lost |= violates!(
             "counted_exactly_once",
             sum & required != required,
-            "{} stores the sum {sum}, but must have the increments that add up to {required}",
-            NAMES[seen.node]
+            "{} stores the total {sum}, expected {}: it has lost the increment by {}",
+            NAMES[seen.node],
+            sum | required,
+            amounts_text(required & !sum)
         );
     }
 
@@ -341,10 +349,10 @@ impl Protocol for Connections {
 
     fn restrictions(&self) -> Vec<Restriction> {
         vec![
-            "a connection delivers nothing after its successor opens".into(),
-            "commits are published at once, and the cache is loaded anew for each step".into(),
-            "queued changes are sent at once".into(),
-            "the completeness depth is the length of the chain".into(),
+            "an old connection delivers nothing once a new one has replaced it".into(),
+            "a committed count is ready for the peers at once, and a node reloads its cache in each step".into(),
+            "a node sends its changes at once instead of waiting to batch them".into(),
+            "a node counts as complete once it has heard from peers over as many hops as the chain has".into(),
         ]
     }
 
@@ -386,12 +394,14 @@ impl Protocol for Connections {
             Body::Heartbeat(None) => "heartbeat".to_owned(),
             Body::Heartbeat(Some(request)) => format!("heartbeat after {}", request.text()),
             Body::Accept(_) => "accept".to_owned(),
-            Body::Reply(differs) => format!("reply {differs:?}"),
+            Body::Reply(reply) => reply_text(reply),
             Body::Echo(request) => format!("echo after {}", request.text()),
             Body::Reset => "reset".to_owned(),
         };
-        let (life, number) = packet.connection;
-        format!("{body} on connection {life}.{number}")
+        match packet.connection {
+            (0, 0) => body,
+            (life, number) => format!("{body} on connection {life}.{number}"),
+        }
     }
 
     fn readable_disk(&self, disk: &Disk) -> Value {
@@ -408,7 +418,7 @@ impl Protocol for Connections {
         memory
     }
 
-    fn view(&self, disk: &Disk, _: Option<&Node>) -> Option<String> {
-        Some(disk.sum().to_string())
+    fn view(&self, disk: &Disk, node: Option<&Node>) -> Option<String> {
+        node.map(|_| disk.sum().to_string())
     }
 }

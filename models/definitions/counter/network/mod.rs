@@ -6,7 +6,7 @@ use concord_checker::Check;
 use concord_checker::cluster::{self, ClientProgram, ClusterBounds, Faults, Order};
 use concord_checker::registry::{Budget, Precompiled, VariantOf};
 use concord_search::model::{Checkable, Fairness, Stated, claims};
-use connections::{Connections, Disk, Increment};
+use connections::{Connections, Disk, Increment, amounts_text};
 
 use crate::assumptions::{no_cut_link, no_death};
 use crate::predicates::{all_equal, fairness_if, node_images, node_name, replicas};
@@ -101,9 +101,11 @@ fn counted_exactly_once(cluster: &Cluster, state: &State) -> bool {
     let is_requested = node_images(cluster, state).all(|(node, disk)| {
         holds!(
             disk.sum() & !history.requested == 0,
-            "{} stores the sum {}, which is no sum of distinct requested increments",
+            "{} stores the total {}, expected {}: no client has incremented by {}",
             node_name(node),
-            disk.sum()
+            disk.sum(),
+            disk.sum() & history.requested,
+            amounts_text(disk.sum() & !history.requested)
         )
     });
     !history.has_lost && is_requested
@@ -118,14 +120,14 @@ fn is_converged(cluster: &Cluster, state: &State) -> bool {
         let note = if is_complete(node) {
             ""
         } else {
-            " and is incomplete"
+            " and still waits for a peer's \"all sent\""
         };
         format!("{} stores {}{note}", node_name(node), disk.sum())
     };
     holds!(
         (0..state.hosts.len()).all(is_complete)
             && all_equal(cluster.images(state).map(|disk| disk.sum())),
-        "the nodes never converge: {}",
+        "the nodes should end up complete and with equal totals, but {}",
         joined(node_images(cluster, state).map(summary), ", ")
     )
 }

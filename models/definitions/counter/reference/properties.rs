@@ -180,10 +180,10 @@ fn uncovered_block(cluster: &Cluster, state: &GlobalState) -> Option<String> {
     let (node, disk) =
         node_images(cluster, state).find(|(_, disk)| !disk.heads_cover_processed())?;
     Some(format!(
-        "at {}, the heads {:?} and their ancestors do not include all processed blocks {:?}",
+        "at {}, the merged blocks are {:?}, but peers can find only the heads {:?} and their ancestors",
         node_name(node),
-        Vec::from_iter(disk.heads.keys()),
-        Vec::from_iter(disk.processed.keys())
+        Vec::from_iter(disk.processed.keys()),
+        Vec::from_iter(disk.heads.keys())
     ))
 }
 
@@ -207,9 +207,9 @@ fn unmarked_hole(cluster: &Cluster, state: &GlobalState) -> Option<String> {
         };
         let hole = match parent_links(disk).find(|(_, parent)| !disk.processed.contains(*parent)) {
             Some((child, parent)) => {
-                format!("the block {child:?} is processed and its parent {parent:?} is not")
+                format!("the block {child:?} is merged and its parent {parent:?} is not")
             }
-            None => "a processed block is not stored".to_owned(),
+            None => "a merged block is not stored".to_owned(),
         };
         Some(format!(
             "at {}, {hole}, but the dirty flag is not set, so no repair will fetch it",
@@ -224,7 +224,7 @@ fn blocked_writer(_: &Cluster, state: &GlobalState) -> Option<String> {
         .find(|(_, machine)| machine.has_waiting_writers())?;
     let blocks = Vec::from_iter(machine.publications().map(|(_, block)| block));
     Some(format!(
-        "at {}, a bump cannot write until the publication of {blocks:?} ends",
+        "at {}, an update should be written at once, but waits for the announcement of {blocks:?}",
         node_name(node)
     ))
 }

@@ -346,9 +346,7 @@ impl Protocol for Counter {
     }
 
     fn view(&self, _: &Disk<Small>, machine: Option<&State<Small>>) -> Option<String> {
-        let Some(machine) = machine else {
-            return Some("stopped".to_owned());
-        };
+        let machine = machine?;
         let reads = KEYS.iter().filter_map(|key| {
             let mut entries = machine.store().disk().entries.keys();
             let is_used = *key == KEYS[0] || entries.any(|entry| entry.key == *key);
@@ -391,11 +389,10 @@ impl History {
             self.total_fell |= violates!(
                 "sub_counter_monotone",
                 true,
-                "at {}, the sub-counter {key:?} ({}'s {} in generation {}) {}",
+                "at {}, the total {key:?} of {}'s {} should only grow, but {}",
                 node_name(seen.node),
                 node_name(key.node.into()),
                 bumps_text(key.direction, key.key),
-                key.generation,
                 fall_text(was, now)
             );
         }
@@ -430,7 +427,7 @@ impl History {
                 && violates!(
                     "ack_raises",
                     now != was.wrapping_add(1),
-                    "at {}, an acknowledged bump took the sum of {} from {was} to {now}, expected {}",
+                    "at {}, an acknowledged update took the sum of {} from {was} to {now}, expected {}",
                     node_name(seen.node),
                     bumps_text(direction, key),
                     was.wrapping_add(1)

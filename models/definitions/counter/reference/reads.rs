@@ -10,14 +10,14 @@ use concord_counter::replay::{Failure, Input, Output, QueryEnd, State, Strategie
 use concord_counter::{DataKey, Direction, Generation};
 use concord_merkle::Disk;
 use concord_merkle::driver::drive;
-use concord_search::model::{self, Bound, Bounds, Checkable, Stated};
+use concord_search::model::{self, Bound, Bounds, Checkable, Lane, Mark, MarkKind, Stated};
 use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use stateright::Model;
 
-use crate::violation::{always, joined, violates};
-use crate::{documented_model, merkle};
+use crate::violation::{always, braced, joined, violates};
+use crate::{documented_model, merkle, story};
 
 /// Returns the model `counter/reads`.
 pub fn model() -> Precompiled<impl Checkable> {
@@ -89,6 +89,11 @@ pub(super) enum Action {
 
 const CALL: u32 = 0;
 
+const WRITER: &str = "writer";
+const STORE: &str = "store";
+const READER: &str = "reader";
+const REFUSED: &str = "but the call is refused because the store is closed";
+
 impl Reads {
     fn key(key: u8) -> DataKey {
         DataKey::new(KEYS[usize::from(key)])
@@ -127,7 +132,14 @@ impl Reads {
         };
         let returned = Self::drive(Arc::make_mut(&mut process.machine), bump);
         process.bumps -= 1;
+        let sign = ['+', '-'][direction as usize];
+        let label = format_args!("{}: {sign}1", KEYS[usize::from(key)]);
+        story::at_once(MarkKind::Message, &WRITER, &STORE, &label);
+        if returned == Some(Err(Failure::Closed)) {
+            story::outcome(&REFUSED);
+        }
         if returned == Some(Ok(None)) {
+            story::event(MarkKind::Write, &STORE);
             let (up, down) = &mut process.counted[usize::from(key)];
             match direction {
                 Direction::Incr => *up += 1,
@@ -147,6 +159,11 @@ impl Reads {
         let Some(reading) = process.reading.take() else {
             return;
         };
+        match result {
+            Ok(Some(value)) => story::outcome(&format_args!("and returns {value}")),
+            Err(Failure::Closed) => story::outcome(&REFUSED),
+            _ => {}
+        }
         let flags = &mut process.flags;
         flags.refused |= result == Err(Failure::Closed);
         let Ok(value) = result else {
@@ -170,7 +187,7 @@ impl Reads {
             (false, false) => (
                 &mut flags.leaked,
                 "key_isolation",
-                "; the bumps of other keys must not count",
+                ", because the updates of other keys must not count",
             ),
         };
         *flag = violates!(
@@ -188,6 +205,13 @@ impl Reads {
 fn without_generation(key: &str) -> String {
     let path = key.rsplit_once('/').map_or(key, |(path, _)| path);
     path.to_owned()
+}
+
+/// Returns the sum that the first query of the read in progress has found, if it has run.
+fn increments_seen(process: &Process) -> Value {
+    let reads = readable::of(&process.machine)["reads"].take();
+    let read = reads.as_object().and_then(|reads| reads.values().next());
+    read.map(|read| read["incr"].clone()).unwrap_or_default()
 }
 
 /// Returns the expected value of a counter from its numbers of increments and decrements.
@@ -265,6 +289,20 @@ impl Model for Reads {
             Action::Close => Input::Close,
         };
         let returned = Self::drive(Arc::make_mut(&mut process.machine), input);
+        match action {
+            Action::Query(_) if story::is_told() => {
+                let has_increments = last.machine.reads().any(|(_, has_run)| has_run);
+                let label = match returned {
+                    None => format!("increments: {}", increments_seen(&process)),
+                    Some(Err(_)) => "error".to_owned(),
+                    Some(Ok(_)) if has_increments => "decrements".to_owned(),
+                    Some(Ok(_)) => "increments and decrements".to_owned(),
+                };
+                story::at_once(MarkKind::Answer, &STORE, &READER, &label);
+            }
+            Action::Close => story::event(MarkKind::Local, &STORE),
+            _ => story::event(MarkKind::Local, &READER),
+        }
         if let Some(result) = returned {
             Self::returned(&mut process, result);
         }
@@ -313,13 +351,47 @@ impl Checkable for Reads {
     fn describe(&self, action: &Action) -> String {
         let name = |key: &u8| KEYS[usize::from(*key)];
         match action {
-            Action::Bump(Direction::Incr, key) => format!("increment {}", name(key)),
-            Action::Bump(Direction::Decr, key) => format!("decrement {}", name(key)),
-            Action::Read(key) => format!("begin to read {}", name(key)),
-            Action::Query(QueryEnd::Cut(at)) => format!("query, cut after {at} entries"),
-            Action::Query(_) => "query".to_owned(),
-            Action::Close => "close".to_owned(),
+            Action::Bump(Direction::Incr, key) => format!("{WRITER} increments {}", name(key)),
+            Action::Bump(Direction::Decr, key) => format!("{WRITER} decrements {}", name(key)),
+            Action::Read(key) => format!("{READER} begins to read {}", name(key)),
+            Action::Query(QueryEnd::Cut(at)) => {
+                format!(
+                    "{READER} queries the closed store, which stops before entry {}",
+                    at + 1
+                )
+            }
+            Action::Query(_) => format!("{READER} queries the store"),
+            Action::Close => format!("{STORE} closes"),
         }
+    }
+
+    fn describe_step(&self, process: &Process, action: &Action) -> Option<String> {
+        let text = self.describe(action);
+        Some(story::step_text(self, process, action.clone(), text))
+    }
+
+    fn lanes(&self, _: &Process) -> Vec<Lane> {
+        let lane = |name: &str| Lane {
+            name: name.to_owned(),
+            runs: true,
+        };
+        [WRITER, STORE, READER].map(lane).into()
+    }
+
+    fn marks(&self, states: &[Process], actions: &[Action]) -> Vec<Vec<Mark>> {
+        story::marks(self, states, actions)
+    }
+
+    fn views(&self, process: &Process) -> Vec<(String, String)> {
+        let counters = KEYS.into_iter().zip(process.counted);
+        let used = counters.filter(|(_, bumps)| *bumps != (0, 0));
+        let sums = braced(used.map(|(key, (up, down))| format!("{key}: +{up} -{down}")));
+        let closed = if process.machine.is_closed() {
+            ", closed"
+        } else {
+            ""
+        };
+        vec![(STORE.to_owned(), sums + closed)]
     }
 
     fn displayed(&self, process: &Process) -> Value {
@@ -330,16 +402,11 @@ impl Checkable for Reads {
             .zip(process.counted)
             .filter(|(_, bumps)| *bumps != (0, 0));
         let values = values.map(|(key, bumps)| (key, difference(bumps).into()));
-        let reads = readable::of(&process.machine)["reads"].take();
-        let reads = reads.as_object().and_then(|reads| reads.values().next());
         let read = process.reading.as_ref().map(|reading| {
             readable::parts([
                 ("key", KEYS[usize::from(reading.key)].into()),
                 ("allowed results", reading.values.clone().into()),
-                (
-                    "increments seen",
-                    reads.map(|read| read["incr"].clone()).unwrap_or_default(),
-                ),
+                ("increments seen", increments_seen(process)),
             ])
         });
         readable::flagged(readable::parts([

@@ -4,9 +4,11 @@ use std::fmt::{self, Display};
 use std::sync::LazyLock;
 
 use concord_counter::Direction;
+use concord_search::readable::counted;
 use serde::{Deserialize, Serialize};
 
 use super::deployment::{Feature, NAMES, Topology, path};
+use super::disk::Survivors;
 use super::posts::ACTIONS;
 
 /// The action kinds of the walks, with their weights. The faults of a disk are enabled only until its node starts.
@@ -185,12 +187,31 @@ impl NodeStep {
     }
 }
 
+impl LinkStep {
+    /// Returns the node that takes this step, unless the network does.
+    pub(super) fn actor(self, route: Route) -> Option<usize> {
+        use LinkStep::*;
+        match self {
+            Connect | Send | Drain | SenderTimeout | ResetSender => Some(route.from),
+            Deliver | ReceiverTimeout | ResetReceiver | Lag | Expire => Some(route.to),
+            Break(_) | Cut | Heal | Stall => None,
+        }
+    }
+}
+
+impl Route {
+    /// Returns the words that tell a message on the second lane from one on the first.
+    pub(super) fn suffix(self) -> &'static str {
+        ["", " (second connection)"][self.lane]
+    }
+}
+
 impl Action {
     /// Returns the action's kind, and its description without the subject and the argument.
     pub(super) fn kind_and_text(self) -> (&'static str, &'static str) {
         match self {
             Self::Node(_, step) => match step {
-                NodeStep::Turn => ("turn", "gets the next calls and faults"),
+                NodeStep::Turn => ("turn", "the next calls and faults go to"),
                 NodeStep::Increment(_) => ("count", "increments"),
                 NodeStep::Decrement(_) => ("count", "decrements"),
                 NodeStep::Write(_, Direction::Incr) => ("write", "increments and commits"),
@@ -203,62 +224,71 @@ impl Action {
                 NodeStep::Commit => ("commit", "commits"),
                 NodeStep::Read(_) => ("read", "reads"),
                 NodeStep::List => ("list", "lists and reads all counters"),
-                NodeStep::Publish => ("publish", "publishes a slice"),
-                NodeStep::Sync => ("sync", "takes a step of a sync"),
-                NodeStep::Fold => ("fold", "ends its fold"),
+                NodeStep::Publish => ("publish", "publishes committed counts for its peers"),
+                NodeStep::Sync => ("sync", "syncs its log"),
+                NodeStep::Fold => ("fold", "finishes folding its log into its database"),
                 NodeStep::Resize(_) => ("resize", "resizes its database to"),
-                NodeStep::RemoveLog => ("remove_log", "closes its store, but keeps running"),
+                NodeStep::RemoveLog => ("remove_log", "folds and removes its log"),
                 NodeStep::Backup => ("backup", "is backed up"),
-                NodeStep::Close => ("close", "closes"),
+                NodeStep::Close => ("close", "shuts down"),
                 NodeStep::Crash => ("crash", "crashes"),
                 NodeStep::Doom(_) => ("doom", "will crash after"),
                 NodeStep::Start => ("start", "starts"),
-                NodeStep::PowerFailure(_) => ("power_failure", "loses power, keeping the changes"),
-                NodeStep::DamageLog(_) => ("damage_log", "has a bit flipped near byte"),
-                NodeStep::DamageEntry(_) => ("damage_entry", "has damage in entry"),
-                NodeStep::DamageRanges => ("damage_ranges", "has damage in its lost ranges"),
+                NodeStep::PowerFailure(_) => ("power_failure", "loses power, keeping"),
+                NodeStep::DamageLog(_) => {
+                    ("damage_log", "gets a flipped bit in its log, near byte")
+                }
+                NodeStep::DamageEntry(_) => ("damage_entry", "gets damage in stored entry"),
+                NodeStep::DamageRanges => (
+                    "damage_ranges",
+                    "gets damage in its list of the keys to repair",
+                ),
                 NodeStep::LoseData => ("lose_data", "loses its disk"),
                 NodeStep::Restore => ("restore", "is restored from its backup"),
                 NodeStep::Copy(_) => ("copy", "gets a copy of the store of"),
-                NodeStep::Die => ("die", "dies"),
+                NodeStep::Die => ("die", "dies for good"),
             },
             Self::Link(_, step) => match step {
-                LinkStep::Connect => ("connect", "connects"),
-                LinkStep::Send => ("send", "sends its next message"),
-                LinkStep::Deliver => ("deliver", "delivers"),
-                LinkStep::Drain => ("drain", "runs until it is silent"),
+                LinkStep::Connect => ("connect", "opens the"),
+                LinkStep::Send => ("send", "looks for something to send on the"),
+                LinkStep::Deliver => ("deliver", "handles the message on the"),
+                LinkStep::Drain => ("drain", "sends all that it has on the"),
                 LinkStep::Break(Outage::Long) => ("break", "breaks for a long time"),
                 LinkStep::Break(Outage::Short) => ("break", "breaks briefly"),
-                LinkStep::Break(Outage::Oversized) => ("break", "breaks under a large message"),
+                LinkStep::Break(Outage::Oversized) => {
+                    ("break", "breaks while it carries a large message")
+                }
                 LinkStep::Stall => ("stall", "stalls"),
-                LinkStep::SenderTimeout => ("timeout", "times out at the sender"),
-                LinkStep::ReceiverTimeout => ("timeout", "times out at the receiver"),
-                LinkStep::ResetSender => ("reset", "ends at the sender"),
-                LinkStep::ResetReceiver => ("reset", "ends at the receiver"),
+                LinkStep::SenderTimeout => ("timeout", "times out on the"),
+                LinkStep::ReceiverTimeout => ("timeout", "times out on the"),
+                LinkStep::ResetSender => ("reset", "resets the"),
+                LinkStep::ResetReceiver => ("reset", "resets the"),
                 LinkStep::Cut => ("cut", "is cut"),
                 LinkStep::Heal => ("heal", "heals"),
-                LinkStep::Lag => ("lag", "is found slow"),
-                LinkStep::Expire => ("expire", "is no longer bypassed"),
+                LinkStep::Lag => ("lag", "notices a long delay on the"),
+                LinkStep::Expire => ("expire", "relies again on the"),
             },
             Self::CatchUp => ("catch_up", "all nodes start, connect and catch up"),
-            Self::Run => ("run", "the nodes run until they are quiet"),
-            Self::Round => ("round", "the nodes serve their next calls"),
+            Self::Run => ("run", "the nodes run until they have nothing left to do"),
+            Self::Round => ("round", "the nodes serve a round of calls"),
             Self::Deploy(..) => ("deploy", "the cluster is deployed"),
             Self::Reverse => ("deploy", "the default order is reversed"),
             Self::ShowSteps => ("deploy", "every further step is shown"),
-            Self::Settle => ("settle", "all connections run until they are silent"),
+            Self::Settle => (
+                "settle",
+                "the nodes send all that they have on their connections",
+            ),
         }
     }
 }
 
 impl Display for Route {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (from, to) = (NAMES[self.from], NAMES[self.to]);
         write!(
             f,
-            "{}->{}{}",
-            NAMES[self.from],
-            NAMES[self.to],
-            ["", "'"][self.lane]
+            "{}connection from {from} to {to}",
+            ["", "second "][self.lane]
         )
     }
 }
@@ -267,8 +297,14 @@ impl Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (_, text) = self.kind_and_text();
         let (node, step) = match *self {
+            Self::Node(node, NodeStep::Turn) => return write!(f, "{text} {}", NAMES[node]),
             Self::Node(node, step) => (node, step),
-            Self::Link(route, _) => return write!(f, "{route} {text}"),
+            Self::Link(route, step) => {
+                return match step.actor(route) {
+                    Some(node) => write!(f, "{} {text} {route}", NAMES[node]),
+                    None => write!(f, "the {route} {text}"),
+                };
+            }
             _ => return f.write_str(text),
         };
         write!(f, "{} {text}", NAMES[node])?;
@@ -286,8 +322,10 @@ impl Display for Action {
                 write!(f, " {id} of /{post}")
             }
             NodeStep::Resize(len) => write!(f, " {len} bytes"),
-            NodeStep::Doom(operations) => write!(f, " {operations} file operations"),
-            NodeStep::PowerFailure(kept) => write!(f, " {kept:#018b}"),
+            NodeStep::Doom(operations) => {
+                write!(f, " {}", counted(operations.into(), "file operation"))
+            }
+            NodeStep::PowerFailure(kept) => write!(f, " {}", Survivors::Mask(kept)),
             NodeStep::DamageLog(offset) => write!(f, " {offset}"),
             NodeStep::DamageEntry(index) => write!(f, " {index}"),
             NodeStep::Copy(source) => write!(f, " {}", NAMES[source]),

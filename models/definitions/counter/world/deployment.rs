@@ -1,5 +1,6 @@
 //! The clusters that walks and searches start from: their topologies, options and limits.
 
+use std::fmt::{self, Display};
 use std::sync::LazyLock;
 
 use concord_counter::process::Budget;
@@ -97,6 +98,30 @@ pub(super) struct Deployment {
     pub(super) scale: usize,
     pub(super) bug: Option<DriverBug>,
     pub(super) audience: Audience,
+}
+
+impl Display for Deployment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let topology = match self.topology {
+            Topology::Mesh => "mesh",
+            Topology::Chain => "chain",
+            Topology::Ring => "ring",
+        };
+        let feature = match self.feature {
+            Feature::Plain => "",
+            Feature::Flapping => " with unstable connections",
+            Feature::PeriodicSync => " with deferred syncs",
+            Feature::LargeAmounts => " with large amounts",
+            Feature::ManyKeys => " with many keys",
+            Feature::Posts => " with actions on posts",
+            Feature::Upgrade => " with the actions of an earlier release",
+        };
+        write!(
+            f,
+            "{topology}{feature}, memory limits at scale {}",
+            self.scale
+        )
+    }
 }
 
 impl Deployment {

@@ -6,6 +6,8 @@ use std::ops::Range;
 use concord_counter::wal::File;
 use serde::{Deserialize, Serialize};
 
+use crate::violation::joined;
+
 pub(super) const SECTOR: u64 = 32;
 
 /// The number of bytes that a power failure keeps or loses together. It tears anchors and records.
@@ -34,11 +36,19 @@ pub(super) enum Survivors {
 impl Display for Survivors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::First(0) => f.write_str("no unsynced change"),
+            Self::First(0) | Self::Mask(0) => f.write_str("no unsynced change"),
             Self::First(count) => write!(f, "unsynced changes 1 to {count}"),
             Self::Only(kept) => write!(f, "only unsynced change {}", kept + 1),
             Self::AllBut(lost) => write!(f, "all but unsynced change {}", lost + 1),
-            Self::Mask(kept) => write!(f, "the changes {kept:#018b}"),
+            Self::Mask(kept) => {
+                let (which, listed) = match kept.count_ones() {
+                    ..=8 => ("only", *kept),
+                    _ => ("all but", !kept),
+                };
+                let changes = (1..=16).filter(|change| listed >> (change - 1) & 1 == 1);
+                let changes = joined(changes, ", ");
+                write!(f, "{which} unsynced change {changes} of every 16")
+            }
         }
     }
 }
@@ -55,9 +65,9 @@ pub(super) enum Damage {
 impl Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::FlipBit(offset) => write!(f, "flip a bit of byte {offset}"),
-            Self::ZeroSector(offset) => write!(f, "zero the sector at byte {offset}"),
-            Self::Truncate(len) => write!(f, "truncate the file to {len} bytes"),
+            Self::FlipBit(offset) => write!(f, "a flipped bit in byte {offset}"),
+            Self::ZeroSector(offset) => write!(f, "a zeroed sector at byte {offset}"),
+            Self::Truncate(len) => write!(f, "a truncation to {len} bytes"),
         }
     }
 }
@@ -68,6 +78,10 @@ impl Disk {
             cached: vec![0; len],
             durable: vec![0; len],
         }
+    }
+
+    pub(super) fn durable(&self) -> &[u8] {
+        &self.durable
     }
 
     /// Returns the offsets of the units that are not synced.

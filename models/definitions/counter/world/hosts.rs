@@ -1,18 +1,21 @@
 //! The calls, the life cycle and the faults of each node.
 
 use concord_counter::Direction;
+use concord_counter::keys::saturate;
 use concord_counter::transfer::Ticket;
+use concord_search::model::MarkKind;
 
 use super::Cluster;
 use super::action::{Action, LinkStep, NodeStep};
-use super::deployment::{DriverBug, Feature, path};
+use super::deployment::{DriverBug, Feature, NAMES, path};
 use super::disk::Survivors;
 use super::node::Node;
 use super::posts::ACTIONS;
-use super::properties::{Outcome, ensure};
+use super::properties::{Halt, Outcome, ensure};
 use super::reference::{DIRECTIONS, StoreKey, Versions};
 use super::store::{DATABASE_LENS, POWER_FAILURES, Store};
 use crate::shared::Shared;
+use crate::story;
 use crate::world::Witnessed;
 
 /// The state of a node that is outside both its process and its store.
@@ -132,8 +135,25 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Outcome {
         if step.needs_stop() && self.nodes[index].is_running {
-            self.stop(index);
+            self.stop(index, MarkKind::Crash);
         }
+        if step.needs_stop() || matches!(step, NodeStep::Doom(_)) {
+            self.tell(MarkKind::Fault, index);
+        }
+        let mut take = |cluster: &mut Self| cluster.take_node_step(index, step, witnessed);
+        match step {
+            // A turn is no event, and a shutdown reports its writes while the node still runs.
+            NodeStep::Turn | NodeStep::Close => take(self),
+            _ => self.working(index, take),
+        }
+    }
+
+    fn take_node_step(
+        &mut self,
+        index: usize,
+        step: NodeStep,
+        witnessed: &mut Witnessed,
+    ) -> Outcome {
         let node = &mut self.nodes[index];
         let host = &mut self.hosts[index];
         let published = node.published.clone();
@@ -165,6 +185,13 @@ impl Cluster {
             NodeStep::Commit => self.commit(index, witnessed)?,
             NodeStep::Read(key) => {
                 let is_answered = node.read(path(key))?;
+                if !is_answered {
+                    story::outcome(&"but the call is refused during a repair");
+                } else if story::is_told() {
+                    let [increments, decrements] = node.expected_sums(path(key));
+                    let value = saturate(increments.saturating_sub(decrements));
+                    story::outcome(&format_args!("and gets {value}"));
+                }
                 witnessed.record("read_refused", !is_answered);
                 witnessed.record(
                     "serves_during_repair",
@@ -192,8 +219,15 @@ impl Cluster {
             NodeStep::Resize(len) => node.storage.store.resize(len)?,
             NodeStep::RemoveLog => node.close_log()?,
             NodeStep::Backup => host.backup = Some(node.storage.store.clone()),
-            NodeStep::Close => self.close(index)?,
-            NodeStep::Crash => self.stop(index),
+            NodeStep::Close => {
+                let closed = self.working(index, |cluster| cluster.close(index));
+                if matches!(closed, Err(Halt::Violated(_))) {
+                    story::outcome(&"but has not stopped yet");
+                }
+                closed?;
+                self.stop(index, MarkKind::Stop);
+            }
+            NodeStep::Crash => self.stop(index, MarkKind::Crash),
             NodeStep::Die => host.is_dead = true,
             NodeStep::Doom(operations) => node.storage.store.file.remaining = Some(operations),
             NodeStep::Start => self.start(index, witnessed)?,
@@ -240,12 +274,12 @@ impl Cluster {
                 ensure!(
                     COUNTED_EXACTLY_ONCE,
                     !before.lacks(key, theirs),
-                    "{} counts /{} on from {}, but {} has the total {} of that generation",
+                    "{} counts /{} on from {} instead of its earlier total {}, which {} still has, so a merge will lose a count",
                     node.name(),
                     StoreKey::parse(key).path,
                     before.get(key).total,
-                    other.name(),
-                    theirs.total
+                    theirs.total,
+                    other.name()
                 );
             }
         }
@@ -255,13 +289,15 @@ impl Cluster {
     pub(super) fn catch_up(&mut self, witnessed: &mut Witnessed) -> Outcome {
         for index in Vec::from_iter(self.living().map(|node| node.index)) {
             if !self.nodes[index].is_running {
-                self.start(index, witnessed)?;
+                self.working(index, |cluster| cluster.start(index, witnessed))?;
             }
             if self.deployment.feature == Feature::ManyKeys && !self.hosts[index].has_counted_all {
                 self.step_node(index, NodeStep::CountAll, witnessed)?;
             }
-            self.nodes[index].flush()?;
-            self.nodes[index].publish()?;
+            self.working(index, |cluster| {
+                cluster.nodes[index].flush()?;
+                cluster.nodes[index].publish()
+            })?;
             self.nodes[index].elapse();
             self.note_change(index)?;
         }
@@ -276,6 +312,17 @@ impl Cluster {
     }
 
     fn start(&mut self, index: usize, witnessed: &mut Witnessed) -> Outcome {
+        let outcome = self.open(index, witnessed);
+        if matches!(outcome, Err(Halt::Violated(_))) && !self.nodes[index].is_running {
+            story::outcome(&format_args!("but {} does not come up", NAMES[index]));
+            self.tell(MarkKind::Fault, index);
+        } else {
+            self.tell(MarkKind::Start, index);
+        }
+        outcome
+    }
+
+    fn open(&mut self, index: usize, witnessed: &mut Witnessed) -> Outcome {
         let recorded = self.nodes[index].replica.config().generation;
         let store = &mut self.nodes[index].storage.store;
         // A backup or a copy has none of its process's state.
@@ -306,7 +353,13 @@ impl Cluster {
         ensure!(
             SINGLE_WRITER,
             resumed == proved.map(|(ticket, _)| ticket.generation),
-            "a node resumes {resumed:?}, which its ticket and its entries do not justify"
+            "{} {} its generation, but its ticket and its entries call for the opposite",
+            NAMES[index],
+            if resumed.is_some() {
+                "resumes"
+            } else {
+                "replaces"
+            }
         );
         let host = &mut self.hosts[index];
         if self.deployment.bug == Some(DriverBug::ResumeUnproved) && host.starts > 0 {
@@ -340,12 +393,12 @@ impl Cluster {
         store.file.remaining = None;
         Node::open(index, self.deployment, 0, Some(generation), store)?
             .try_counts()
-            .map_err(|halt| halt.after("a restart"))?;
-        self.stop(index);
-        Ok(())
+            .map_err(|halt| halt.after("a restart"))
     }
 
-    pub(super) fn stop(&mut self, index: usize) {
+    /// Ends a process by a crash or a shutdown.
+    pub(super) fn stop(&mut self, index: usize, kind: MarkKind) {
+        story::event(kind, &NAMES[index]);
         let node = &mut *self.nodes[index];
         node.is_running = false;
         if let Some(ticket) = node.storage.store.running.ticket.take() {
@@ -356,8 +409,8 @@ impl Cluster {
         }
         node.storage.store.file.remaining = None;
         node.storage.store.file.is_killed = false;
-        for lane in &mut self.lanes {
-            lane.close_at(index);
+        for lane in 0..self.lanes.len() {
+            self.close_at(lane, index);
         }
         self.is_steady = false;
         // In a walk, the faults of its disk can strike only now.

@@ -8,19 +8,23 @@ use std::fmt::{self, Display};
 use concord_checker::registry::{Precompiled, Variant};
 use concord_counter::process::Store as _;
 use concord_counter::wal::{Checkpoint, Config, Host as _, Recovered, Resize};
-use concord_search::model::{Mark, MarkKind};
+use concord_search::model::MarkKind;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::deployment::NAMES;
 use super::disk::{Damage, SECTOR, Survivors};
 use super::properties::{
     CRASH_IS_NOT_DAMAGE, DATABASE_IS_SEPARATE, Halt, Outcome, RECORDS_APPLY_ONCE, RECORDS_SURVIVE,
 };
 use super::store::{FIRST_PAGE, Store};
 use crate::shared::Shared;
-use crate::view::{Counter, Events, Observable, Reader};
+use crate::story;
+use crate::view::{Events, Observable, Reader};
 use crate::world::preset::{Preset, Searched};
 use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World};
+
+const NAME: &str = NAMES[0];
 
 /// A page holds only one whole record, so the second one grows the area.
 const LAYOUT: Config = Config {
@@ -46,10 +50,7 @@ const ANCHORS_LEFT_DIFFERENT: Variant = Variant::mutant(
 );
 
 /// Returns the presets of the log with their summaries.
-pub fn presets() -> [(
-    &'static str,
-    Precompiled<impl Observable<Reading = Counter>>,
-); 2] {
+pub fn presets() -> [(&'static str, Precompiled<impl Observable>); 2] {
     let synced = Preset::<Log>::new(
         "counter/log",
         "Checks the current core's write-ahead log, byte by byte, with a sync of each record.",
@@ -62,7 +63,7 @@ pub fn presets() -> [(
         ],
     )
     .full(&[("calls", 3)])
-    .only("every record is synced", |_, action| {
+    .only("every record is synced when it is appended", |_, action| {
         !matches!(
             action,
             Action::Step(Step::Write) | Action::CrashIn(Step::Write, _)
@@ -155,16 +156,16 @@ enum Action {
 impl Step {
     fn kind_and_text(self) -> (&'static str, &'static str) {
         match self {
-            Self::Append => ("append", "append a record"),
-            Self::Write => ("append", "append a record without a sync"),
-            Self::Sync => ("sync", "sync the log"),
-            Self::BeginFold => ("fold", "begin a fold"),
-            Self::BeginGrow => ("resize", "begin to grow the database"),
-            Self::Grow => ("resize", "grow the database"),
-            Self::Shrink => ("resize", "shrink the database"),
-            Self::CommitFold => ("fold", "commit the fold"),
-            Self::Remove => ("remove", "remove the log"),
-            Self::Open => ("open", "open the store"),
+            Self::Append => ("append", "appends a record"),
+            Self::Write => ("append", "appends a record without a sync"),
+            Self::Sync => ("sync", "syncs its log"),
+            Self::BeginFold => ("fold", "begins to fold its log into its database"),
+            Self::BeginGrow => ("resize", "begins to grow its database"),
+            Self::Grow => ("resize", "grows its database"),
+            Self::Shrink => ("resize", "shrinks its database"),
+            Self::CommitFold => ("fold", "commits the fold"),
+            Self::Remove => ("remove", "removes its log"),
+            Self::Open => ("open", "opens its store"),
         }
     }
 }
@@ -172,14 +173,17 @@ impl Step {
 impl Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Step(step) => f.write_str(step.kind_and_text().1),
+            Self::Step(step) => write!(f, "{NAME} {}", step.kind_and_text().1),
             Self::CrashIn(step, operations) => {
                 let (_, text) = step.kind_and_text();
-                write!(f, "{text}, and crash after file operation {operations}")
+                write!(
+                    f,
+                    "{NAME} {text}, but crashes after file operation {operations}"
+                )
             }
-            Self::Crash => f.write_str("crash"),
-            Self::PowerFailure(survivors) => write!(f, "lose power, keeping {survivors}"),
-            Self::Damage(damage) => damage.fmt(f),
+            Self::Crash => write!(f, "{NAME} crashes"),
+            Self::PowerFailure(survivors) => write!(f, "{NAME} loses power, keeping {survivors}"),
+            Self::Damage(damage) => write!(f, "{NAME}'s file is damaged by {damage}"),
         }
     }
 }
@@ -224,6 +228,9 @@ impl Log {
                 store.append_record(&payload, step == Step::Append && !omits_sync)?;
                 if omits_sync {
                     store.history.durable = store.history.written;
+                }
+                if step == Step::Append {
+                    story::outcome(&"and acknowledges it as durable");
                 }
                 witnessed.record("space_reused", store.file.disk.cached.len() == len);
             }
@@ -274,6 +281,7 @@ impl Log {
         let recovered = self.store.read_log()?;
         if recovered.as_ref().and_then(Recovered::damage).is_some() {
             witnessed.record("damage_reported", true);
+            story::outcome(&"but refuses it as damaged");
             // No step follows, so the contents would only split a state.
             self.store = Store::new();
             self.phase = Phase::Refused;
@@ -300,7 +308,12 @@ impl Log {
         copy.store.file.remaining.map_or(0, |left| u8::MAX - left)
     }
 
+    fn is_running(&self) -> bool {
+        !matches!(self.phase, Phase::Stopped | Phase::Refused)
+    }
+
     fn stop(&mut self) {
+        story::event(MarkKind::Crash, &NAME);
         self.phase = Phase::Stopped;
         self.crashes_left -= 1;
         self.store.wal = None;
@@ -332,7 +345,7 @@ impl Log {
 
 impl World for Log {
     type Action = Action;
-    type Reading = Counter;
+    type Reading = String;
 
     const INVARIANTS: &'static [Requirement] = &[
         RECORDS_SURVIVE,
@@ -351,9 +364,9 @@ impl World for Log {
         ("damage_reported", "A store is refused as damaged."),
     ];
     const RESTRICTIONS: &'static [&'static str] = &[
-        "sectors have 32 bytes",
-        "a power failure keeps a prefix, one, or all but one of the unsynced half sectors",
-        "only the log of a stopped store is damaged",
+        "the disk has sectors of only 32 bytes",
+        "of the half sectors that are not synced, a power failure keeps the first few, only one, or all but one",
+        "damage strikes only the log, and only while the node is down",
     ];
 
     fn kind(action: &Action) -> &'static str {
@@ -375,7 +388,19 @@ impl World for Log {
                 if let Action::CrashIn(_, operations) = action {
                     self.store.file.remaining = Some(operations);
                 }
-                match self.take(step, witnessed) {
+                let before = story::is_told().then(|| self.store.file.disk.clone());
+                let outcome = self.take(step, witnessed);
+                let is_killed = matches!(outcome, Err(Halt::Killed | Halt::Failed));
+                if let Some(before) = before {
+                    let kind = match step {
+                        Step::Open if self.is_running() || is_killed => MarkKind::Start,
+                        Step::Open => MarkKind::Fault,
+                        _ if before.durable() == self.store.file.disk.durable() => MarkKind::Local,
+                        _ => MarkKind::Write,
+                    };
+                    story::event(kind, &NAME);
+                }
+                match outcome {
                     Ok(()) => {}
                     Err(Halt::Violated(violation)) => return Err(violation),
                     Err(Halt::Killed | Halt::Failed) => self.stop(),
@@ -385,6 +410,9 @@ impl World for Log {
             Action::PowerFailure(survivors) => self.store.lose_power(survivors),
             Action::Damage(damage) => self.store.damage(damage),
         }
+        if matches!(action, Action::PowerFailure(_) | Action::Damage(_)) {
+            story::event(MarkKind::Fault, &NAME);
+        }
         Ok(())
     }
 
@@ -393,7 +421,7 @@ impl World for Log {
         let process = match self.phase {
             Phase::Running => "running",
             Phase::Folding(_) | Phase::Growing(..) => "folding",
-            Phase::Stopped => "stopped",
+            Phase::Stopped => "down",
             Phase::Recovering(_) => "recovering",
             Phase::Refused => "refused",
         };
@@ -406,17 +434,15 @@ impl World for Log {
         })
     }
 
-    fn mark(action: &Action) -> Option<Mark> {
-        let kind = match action {
-            Action::Step(Step::Append | Step::Write) => MarkKind::Write,
-            Action::Step(_) => MarkKind::Local,
-            _ => MarkKind::Fault,
-        };
-        Some(Mark::new(kind, "store"))
+    /// A store alone has no clients, so it shows its records and its length.
+    fn read(&self, nodes: &mut Reader<'_, String>) {
+        let store = &self.store;
+        *nodes.node(0, self.is_running().then_some(0)) = format!(
+            "log: {}; database: {} bytes",
+            store.log_text(),
+            store.lens[0]
+        );
     }
-
-    /// A store alone has no clients.
-    fn read(&self, _: &mut Reader<'_, Counter>) {}
 
     fn events(&self, _: &Action, _: &mut Events) {}
 }

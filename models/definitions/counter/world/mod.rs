@@ -7,6 +7,7 @@ mod action;
 mod clients;
 mod deployment;
 mod disk;
+mod events;
 mod hosts;
 #[cfg(feature = "all")]
 pub mod log;
@@ -29,18 +30,21 @@ mod view;
 use std::hash::{Hash, Hasher};
 
 use concord_checker::registry::Variant;
-use concord_counter::transfer::Message;
-use concord_search::model::{Mark, MarkKind};
+use concord_counter::transfer::{Message, Reply};
+use concord_search::model::MarkKind;
+use concord_search::readable::counted;
 use serde_json::{Map, Value};
 
 use super::host::Table;
 use crate::shared::Shared;
+use crate::story;
 use crate::view::{Counter, Events, Observable, Reader};
 use crate::world::walks::{self, PathHash, Sample, Walked};
 use crate::world::{Condition, Requirement, Setup, Size, Violation, Witnessed, World};
 use action::{Action, LinkStep, NodeStep, Route};
 pub(super) use deployment::NAMES;
 use deployment::{Deployment, Feature, MAX_KEYS};
+use events::Told;
 use hosts::Host;
 use network::{Lane, Traffic};
 use node::Node;
@@ -67,15 +71,26 @@ pub(super) fn entries_text(table: &Table) -> String {
 
 pub(super) fn message_text(message: &Message) -> String {
     match message {
-        Message::Merge { entries, depth } => {
-            let depth = depth.map_or_else(String::new, |depth| format!(", depth {depth}"));
-            format!("merge {}{depth}", Versions::of(entries))
-        }
-        _ if sessions::report(message).is_some() => "report the sources".to_owned(),
+        Message::Merge { entries, depth } if entries.is_empty() => match depth {
+            Some(depth) => format!("\"all sent\" at depth {depth}"),
+            None => "no entries".to_owned(),
+        },
+        Message::Merge { entries, .. } => Versions::of(entries).abridged(),
+        _ if sessions::report(message).is_some() => "list of sources".to_owned(),
         Message::Compare(ranges) if ranges.iter().all(|range| range.len == 0) => {
-            "compare summaries".to_owned()
+            "digest of all entries".to_owned()
         }
-        Message::Compare(ranges) => format!("compare {} ranges", ranges.len()),
+        Message::Compare(ranges) => format!("digests of {}", counted(ranges.len(), "key range")),
+    }
+}
+
+pub(super) fn reply_text(reply: &Reply) -> String {
+    let different = reply.iter().filter(|differs| **differs).count();
+    match (different, reply.len()) {
+        (_, 0) => "ack".to_owned(),
+        (0, _) => "\"equal\"".to_owned(),
+        (_, 1) => "\"different\"".to_owned(),
+        (_, all) => format!("\"{different} of {all} differ\""),
     }
 }
 
@@ -99,6 +114,7 @@ struct Cluster {
     is_settled: bool,
     /// Whether a full mesh has caught up, and has had neither a fault nor a pass since.
     is_steady: bool,
+    told: Told,
 }
 
 impl PartialEq for Cluster {
@@ -126,11 +142,11 @@ impl World for Cluster {
     ];
     const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
     const RESTRICTIONS: &'static [&'static str] = &[
-        "the database is a value with atomic commits",
-        "messages are not encoded, so the pieces of a frame arrive together",
-        "a power failure keeps one of a few sets of the unsynced writes",
-        "damage hits one entry or one of a few bits of the log, and is found at a start",
-        "the completeness depth is the number of nodes",
+        "the database is simulated, and each of its transactions is atomic",
+        "messages are never encoded, so a large message arrives whole and not in pieces",
+        "a power failure keeps one of a few fixed selections of the unsynced writes",
+        "damage destroys one entry or flips one of a few bits of the log, and a node finds it when it starts",
+        "a node counts as complete once it has heard from peers over as many hops as there are nodes",
     ];
 
     fn kind(action: &Action) -> &'static str {
@@ -164,7 +180,13 @@ impl World for Cluster {
             path.push(action);
         }
         self.is_settled = false;
-        match self.take(action, witnessed).and_then(|()| self.inspect()) {
+        self.told.is_exchange = matches!(
+            action,
+            Action::Settle | Action::CatchUp | Action::Run | Action::Link(_, LinkStep::Drain)
+        );
+        let outcome = self.take(action, witnessed);
+        self.tell_rest();
+        match outcome.and_then(|()| self.inspect()) {
             Ok(()) => {}
             Err(Halt::Violated(violation)) => return Err(violation),
             Err(halt @ (Halt::Killed | Halt::Failed)) => {
@@ -178,9 +200,12 @@ impl World for Cluster {
                         .try_after_failure()
                         .map_err(|halt| halt.after("a failed write"))
                 {
+                    story::outcome(&format_args!("but a write of {} fails", NAMES[killed]));
+                    story::event(MarkKind::Fault, &NAMES[killed]);
                     return Err(violation);
                 }
-                self.stop(killed);
+                story::outcome(&format_args!("but {} crashes midway", NAMES[killed]));
+                self.stop(killed, MarkKind::Crash);
                 witnessed.record("killed_in_step", true);
             }
         }
@@ -188,30 +213,20 @@ impl World for Cluster {
     }
 
     fn displayed(&self) -> Value {
-        let Deployment {
-            topology,
-            feature,
-            scale,
-            ..
-        } = self.deployment;
         let mut parts = Map::new();
         let mut show =
             |name: &str, part: &str, text: String| parts.insert([name, part].concat(), text.into());
-        show(
-            "deployment",
-            "",
-            format!("{topology:?}, {feature:?}, scale {scale}"),
-        );
+        show("deployment", "", self.deployment.to_string());
         for node in &self.nodes {
             let store = &node.storage.store;
             let status = match (node.is_running, node.replica.is_repairing()) {
-                (false, _) => "stopped",
+                (false, _) => "down",
                 (true, true) => "repairing",
                 (true, false) => "running",
             };
             let name = node.name();
             show(name, "", status.to_owned());
-            show(name, " staged", node.staged.to_string().replace("@0", ""));
+            show(name, " staged", node.staged.to_string());
             show(
                 name,
                 " unpublished",
@@ -227,8 +242,8 @@ impl World for Cluster {
             };
             let traffic = match &connection.traffic {
                 Traffic::Idle | Traffic::Lost => "idle".to_owned(),
-                Traffic::Reply(reply) => format!("reply {reply:?}"),
-                Traffic::Merged(..) => "sync before the reply".to_owned(),
+                Traffic::Reply(reply) => reply_text(reply),
+                Traffic::Merged(..) => "the reply waits for a sync".to_owned(),
                 Traffic::Message(incoming) => incoming
                     .next_slice()
                     .map_or_else(|| "reply".to_owned(), message_text),
@@ -244,23 +259,6 @@ impl World for Cluster {
 
     fn describe(&self, action: &Action) -> Option<String> {
         view::describe(self, *action)
-    }
-
-    fn mark(action: &Action) -> Option<Mark> {
-        let at = |kind, node: usize| Mark::new(kind, NAMES[node]);
-        Some(match *action {
-            Action::Node(_, NodeStep::Turn) => return None,
-            Action::Node(node, NodeStep::Commit | NodeStep::Write(..)) => at(MarkKind::Write, node),
-            Action::Node(node, NodeStep::Crash | NodeStep::Die) => at(MarkKind::Crash, node),
-            Action::Node(node, NodeStep::Close) => at(MarkKind::Stop, node),
-            Action::Node(node, NodeStep::Start) => at(MarkKind::Start, node),
-            Action::Node(node, _) => at(MarkKind::Local, node),
-            Action::Link(route, LinkStep::Deliver | LinkStep::Drain) => {
-                at(MarkKind::Message, route.to).from(NAMES[route.from])
-            }
-            Action::Link(route, _) => at(MarkKind::Local, route.from),
-            _ => return None,
-        })
     }
 
     fn read(&self, nodes: &mut Reader<'_, Counter>) {
@@ -349,6 +347,7 @@ impl Cluster {
             is_reversed,
             is_settled: _,
             is_steady,
+            told: _,
         } = self;
         let flags = (shows_steps, is_reversed, is_steady);
         let parts = (flags, rounds, deployment, nodes, hosts, lanes, history);
@@ -387,6 +386,7 @@ impl Cluster {
             is_reversed: false,
             is_settled: false,
             is_steady: false,
+            told: Told::default(),
         }
     }
 
@@ -425,21 +425,19 @@ impl Cluster {
     }
 
     fn has_converged(&self) -> Result<(), String> {
-        let has_all = |node: usize, ours: &Versions, theirs: &Versions| {
-            let missing = theirs.beyond(ours);
-            if missing.is_empty() {
-                Ok(())
-            } else {
-                Err(format!("{} never gets {missing}", NAMES[node]))
-            }
-        };
         for link in self
             .lanes
             .chunks(2)
             .filter(|link| link.iter().all(|lane| !lane.is_cut))
         {
             let Route { from, to, .. } = link[0].route;
-            has_all(to, &self.nodes[to].committed, &self.nodes[from].committed)?;
+            let missing = self.nodes[from].committed.beyond(&self.nodes[to].committed);
+            if !missing.is_empty() {
+                let [from, to] = [NAMES[from], NAMES[to]];
+                return Err(format!(
+                    "{to} should get {missing} from its peer {from}, but never does"
+                ));
+            }
         }
         // A search has already inspected each quiet state.
         if self.path.is_none() {
@@ -458,12 +456,15 @@ impl Cluster {
             return Ok(());
         }
         for node in self.nodes.iter().filter(|node| node.is_running) {
-            if !node.replica.is_complete()
-                || (node.replica.is_repairing() && node.required().next().is_some())
-            {
+            let name = node.name();
+            if !node.replica.is_complete() {
                 return Err(format!(
-                    "{} stays incomplete or keeps repairing",
-                    node.name()
+                    "{name} should become complete, but waits for its peers for ever"
+                ));
+            }
+            if node.replica.is_repairing() && node.required().next().is_some() {
+                return Err(format!(
+                    "{name} is complete and should end its repair, but never does"
                 ));
             }
         }

@@ -4,19 +4,21 @@ use std::sync::Arc;
 
 use concord_counter::process::{Incoming, Store as _};
 use concord_counter::transfer::{Incarnation, Message, RangeDigest, Reply, Sweep};
+use concord_search::model::MarkKind;
 
-use super::Cluster;
 use super::action::{Action, LinkStep, Outage, Route};
-use super::deployment::{DriverBug, Feature};
+use super::deployment::{Deployment, DriverBug, Feature, NAMES};
+use super::events::Flight;
 use super::node::Node;
 use super::posts::SHARED;
 use super::properties::{Outcome, ensure};
 use super::reference::Versions;
 use super::sessions::{Writers, report};
+use super::{Cluster, message_text, reply_text};
 use crate::rounds::Rounds;
 use crate::shared::Shared;
-use crate::view;
 use crate::world::Witnessed;
+use crate::{story, view};
 
 /// The number of rounds after which senders must be silent. It is far above the length of any pass.
 const MAX_ROUNDS: usize = 2_000;
@@ -91,6 +93,12 @@ impl Connection {
     fn in_flight(&self) -> (Arc<Message>, Arc<Snapshot>) {
         self.in_flight.clone().expect("a message is in flight")
     }
+
+    fn slices(&self, message: &Message, deployment: Deployment) -> Vec<Message> {
+        // Every third connection has messages of one slice.
+        let slice_len = deployment.scale * [1, 2, 100][self.number as usize % 3];
+        message.clone().into_slices_of(slice_len)
+    }
 }
 
 impl Snapshot {
@@ -130,6 +138,11 @@ impl Lane {
     fn is_active_for(&self, receiver: Incarnation) -> bool {
         let connection = self.connection.as_ref();
         connection.is_some_and(|open| open.sender == Sender::Active && open.receiver == receiver)
+    }
+
+    pub(super) fn is_standing_by(&self) -> bool {
+        let connection = self.connection.as_ref();
+        connection.is_some_and(|open| open.sender == Sender::Standby)
     }
 
     fn is_stalled(&self) -> bool {
@@ -174,8 +187,30 @@ impl Lane {
         })
     }
 
-    /// Breaks the connection, and closes its end at `node`, if it has one there.
-    pub(super) fn close_at(&mut self, node: usize) {
+    /// Describes the traffic that can still arrive. A message has arrived once its first slice is handled.
+    pub(super) fn flight(&self, deployment: Deployment) -> Option<Flight> {
+        let view::Message { from, to, .. } = self.in_flight()?;
+        let connection = self.connection.as_ref()?;
+        let (message, _) = connection.in_flight.as_ref()?;
+        let (label, has_entries) = match &connection.traffic {
+            Traffic::Reply(reply) => (reply_text(reply), false),
+            Traffic::Message(incoming)
+                if incoming.next_slice() == connection.slices(message, deployment).first() =>
+            {
+                let is_merge = matches!(**message, Message::Merge { .. });
+                (message_text(message), is_merge && message.entry_count() > 0)
+            }
+            _ => return None,
+        };
+        Some(Flight {
+            from,
+            to,
+            label: label + self.route.suffix(),
+            has_entries,
+        })
+    }
+
+    fn close_at(&mut self, node: usize) {
         let Route { from, to, .. } = self.route;
         let Some(connection) = self
             .connection
@@ -244,6 +279,14 @@ impl Cluster {
         self.nodes[to].bypassed.contains(&sender) && !self.lanes.iter().any(is_stalled)
     }
 
+    /// Breaks the connection of a lane and closes its end at `node`, if it has one there.
+    pub(super) fn close_at(&mut self, index: usize, node: usize) {
+        if self.flight(index).is_some_and(|flight| flight.to == node) {
+            self.tell_end(MarkKind::Lost, index);
+        }
+        self.lanes[index].close_at(node);
+    }
+
     /// Checks a node that has changed, and lets its senders look for a message.
     pub(super) fn note_change(&mut self, node: usize) -> Outcome {
         if !self.nodes[node].is_running {
@@ -262,13 +305,40 @@ impl Cluster {
         step: LinkStep,
         witnessed: &mut Witnessed,
     ) -> Outcome {
+        use LinkStep::*;
+        let route = self.lanes[index].route;
+        // A link heals even if its sender is down.
+        let is_sender_down = step == Heal && !self.nodes[route.from].is_running;
+        let end = if is_sender_down { route.to } else { route.from };
+        let node = step.actor(route).unwrap_or(end);
+        match step {
+            Drain => {
+                self.note_work(node);
+                return self.drain(index..index + 1, witnessed);
+            }
+            Break(_) | Cut | Stall | Lag | ResetSender | ResetReceiver => {
+                self.tell(MarkKind::Fault, node);
+            }
+            _ => {}
+        }
+        self.working(node, |cluster| {
+            cluster.take_link_step(index, step, witnessed)
+        })
+    }
+
+    fn take_link_step(
+        &mut self,
+        index: usize,
+        step: LinkStep,
+        witnessed: &mut Witnessed,
+    ) -> Outcome {
         let lane = &mut self.lanes[index];
         let Route { from, to, .. } = lane.route;
         match step {
             LinkStep::Connect => self.connect(index)?,
             LinkStep::Send => self.send(index)?,
             LinkStep::Deliver => self.deliver(index, witnessed)?,
-            LinkStep::Drain => self.drain(index..index + 1, witnessed)?,
+            LinkStep::Drain => unreachable!("it consists of other steps"),
             LinkStep::Break(_) | LinkStep::Cut => {
                 if let LinkStep::Break(outage) = step {
                     lane.open().outage = outage;
@@ -308,7 +378,7 @@ impl Cluster {
                     }
                 }
                 self.nodes[from].close_session(lane.open().number, to);
-                lane.close_at(from);
+                self.close_at(index, from);
                 self.nodes[from].try_ending_repair()?;
                 self.note_change(from)?;
             }
@@ -318,7 +388,7 @@ impl Cluster {
                     self.nodes[to].bypass(lane.open().number);
                 }
                 self.nodes[to].close_session(lane.open().number, from);
-                lane.close_at(to);
+                self.close_at(index, to);
                 self.nodes[to].try_ending_repair()?;
                 self.note_change(to)?;
             }
@@ -357,6 +427,9 @@ impl Cluster {
     fn connect(&mut self, index: usize) -> Outcome {
         let Route { from, to, .. } = self.lanes[index].route;
         let [sender, receiver] = [from, to].map(|node| self.nodes[node].incarnation);
+        if !self.told.is_exchange {
+            story::at_once(MarkKind::Message, &NAMES[from], &NAMES[to], &"connect");
+        }
         // Each lane counts by itself, so that connections commute. The stride exceeds the number of lanes, and is prime
         // because the remainders of a number select the habits of its connection.
         const STRIDE: u64 = 43;
@@ -398,12 +471,13 @@ impl Cluster {
         ensure!(
             PUBLISHES_IN_TIME,
             missing.is_empty(),
-            "the sweep for {route} ends without {missing}"
+            "the {route} should begin with all earlier commits published, but {missing} is not"
         );
         ensure!(
             SENDS_EVERY_CHANGE,
             has_started != has_rival,
-            "{route} must start exactly if no other connection sends"
+            "exactly one connection to a peer should send, but the {route} makes that {}",
+            if has_rival { "two" } else { "none" }
         );
         lane.is_awake = has_started;
         if !has_started {
@@ -420,6 +494,7 @@ impl Cluster {
     }
 
     fn send(&mut self, index: usize) -> Outcome {
+        self.tell_end(MarkKind::Message, index);
         let lane = &mut self.lanes[index];
         let route = lane.route;
         let connection = lane.open();
@@ -457,7 +532,7 @@ impl Cluster {
             ensure!(
                 SENDS_EVERY_CHANGE,
                 node.is_current_report(report, peer),
-                "the report {report:?} on {route} is wrong or outdated"
+                "the {route} should have listed the sender's current sources, but its last list is {report:?}"
             );
         }
         if let Some(Message::Merge { depth: Some(_), .. }) = message {
@@ -478,23 +553,24 @@ impl Cluster {
             ensure!(
                 SENDS_EVERY_CHANGE,
                 !session.owes_pass,
-                "{route} makes no pass for a source that its receiver has lost"
+                "the {route} should compare all entries again, because its receiver has lost a source, but falls silent"
             );
             ensure!(
                 SENDS_EVERY_CHANGE,
                 connection.last_depth == Some(depth),
-                "{route} is silent without reporting the depth {depth}"
+                "the {route} should report \"all sent\" at depth {depth}, but falls silent"
             );
             if connection.has_receiver {
                 let owed = now.owed_to(&self.nodes[route.to]);
                 ensure!(
                     SENDS_EVERY_CHANGE,
                     owed.is_empty(),
-                    "{route} is silent without sending {owed}"
+                    "the {route} should still send {owed}, but falls silent"
                 );
             }
             connection.earlier = now;
             lane.is_awake = false;
+            self.tell_outcome(&"and has nothing to send");
             return Ok(());
         };
         let claims_drained =
@@ -502,7 +578,7 @@ impl Cluster {
         ensure!(
             SENDS_EVERY_CHANGE,
             !claims_drained,
-            "{route} counts as drained before its last reply"
+            "the {route} still awaits a reply, but its sender considers everything delivered"
         );
         let mut snapshot = now;
         if let Message::Merge { entries, depth } = &message {
@@ -513,14 +589,14 @@ impl Cluster {
             ensure!(
                 COUNTED_EXACTLY_ONCE,
                 is_stored && ascends,
-                "{route} sends unsorted or unstored entries: {}",
+                "the {route} should send only stored entries in the order of their keys, but sends {:#}",
                 Versions::of(entries)
             );
             if let Some(depth) = *depth {
                 ensure!(
                     COMPLETE_HAS_ALL,
                     connection.depths.unbounded_shr(depth.into()) & 1 == 1,
-                    "{route} reports the wrong depth {depth}"
+                    "the {route} reports \"all sent\" at depth {depth}, which its sender has not had since its last report"
                 );
                 connection.depths = 0;
                 connection.last_depth = Some(depth);
@@ -536,12 +612,20 @@ impl Cluster {
 
     fn transmit(&mut self, index: usize, message: Message, sender: Arc<Snapshot>) -> Outcome {
         self.count_message(self.lanes[index].route.from);
+        let Route { from, to, .. } = self.lanes[index].route;
+        if story::is_told() {
+            let text = message_text(&message);
+            self.tell_outcome(&format_args!("and sends {text}"));
+            if !self.lanes[index].open().has_receiver {
+                story::at_once(MarkKind::Lost, &NAMES[from], &NAMES[to], &text);
+            }
+        }
         let connection = self.lanes[index].open();
-        // Every third connection has messages of one slice.
-        let slice_len = self.deployment.scale * [1, 2, 100][connection.number as usize % 3];
-        let incoming = Incoming::new(message.clone().into_slices_of(slice_len));
+        let incoming = Incoming::new(connection.slices(&message, self.deployment));
         connection.in_flight = Some((Arc::new(message), sender));
-        self.prefetch(index, incoming)
+        self.prefetch(index, incoming)?;
+        self.tell_sent(index);
+        Ok(())
     }
 
     fn count_message(&mut self, sender: usize) {
@@ -565,6 +649,7 @@ impl Cluster {
     }
 
     fn deliver(&mut self, index: usize, witnessed: &mut Witnessed) -> Outcome {
+        self.tell_end(MarkKind::Message, index);
         let route = self.lanes[index].route;
         let connection = self.lanes[index].open();
         let (_, sender) = connection.in_flight();
@@ -589,7 +674,7 @@ impl Cluster {
             ensure!(
                 SENT_ONCE,
                 !self.is_steady || entries.iter().all(is_first_copy),
-                "{route} repeats some of {}",
+                "the {route} should carry only new counts of its sender, but carries {}",
                 Versions::of(entries)
             );
         }
@@ -612,7 +697,7 @@ impl Cluster {
                 ensure!(
                     COMPARISONS_ARE_EXACT,
                     reply == expected,
-                    "the ranges on {route} differ as {reply:?}, expected {expected:?}"
+                    "the reply on the {route} says for each range whether it differs: {reply:?}, expected {expected:?}"
                 );
             }
             Message::Merge { depth: Some(_), .. } => {
@@ -621,7 +706,7 @@ impl Cluster {
                 ensure!(
                     COMPLETE_HAS_ALL,
                     owed.is_empty(),
-                    "{route} reports a depth before it has sent {owed}"
+                    "the {route} reports \"all sent\", but its receiver still lacks {owed}"
                 );
             }
             _ => {}
@@ -649,6 +734,15 @@ impl Cluster {
         }
         if !lane.open().is_broken {
             lane.open().traffic = Traffic::Reply(reply);
+            self.tell_sent(index);
+        } else if story::is_told() {
+            let Route { from, to, .. } = lane.route;
+            story::at_once(
+                MarkKind::Lost,
+                &NAMES[to],
+                &NAMES[from],
+                &reply_text(&reply),
+            );
         }
         Ok(())
     }

@@ -16,11 +16,12 @@ use super::network::Snapshot;
 use super::posts::{SHARED, tagged};
 use super::process::Compared;
 use super::properties::{Outcome, ensure};
-use super::reference::{Versions, store_key};
+use super::reference::{Versions, entry_text, store_key};
 use super::sessions::Session;
 use super::store::Store;
 use crate::rounds::Rounds;
 use crate::shared::Shared;
+use crate::story;
 
 /// The number of slices and pauses after which a process must have done the work that a caller waits for.
 const MAX_SLICES: usize = 2_000;
@@ -46,7 +47,7 @@ pub(super) struct Node {
     /// The sums of the increments and decrements that clients have requested of each key, also of earlier processes.
     pub(super) requested: Shared<Vec<[u128; 2]>>,
     pub(super) clients: Shared<Clients>,
-    counts: usize,
+    pub(super) counts: usize,
     /// The end of the current sweep for the peers, and the commits before its beginning.
     sweep: Option<(Sweep, Versions)>,
     /// The reference for reads: the specification, after the same counts and merges.
@@ -170,13 +171,9 @@ impl Node {
         is_observed.then(|| &mut *self.clients)
     }
 
-    pub(super) fn next_amount(&self, key: usize) -> u64 {
-        self.deployment.amount(key, self.counts)
-    }
-
     /// Makes the calls of a client's request.
     pub(super) fn count(&mut self, key: usize, direction: Direction) -> Outcome {
-        let amount = self.next_amount(key);
+        let amount = self.deployment.amount(key, self.counts);
         self.counts += 1;
         self.requested[key][direction as usize] += u128::from(amount);
         let path = path(key);
@@ -184,6 +181,11 @@ impl Node {
             Err(process::Error::Overflow) => false,
             staged => staged.map(|()| true)?,
         };
+        if !is_admitted {
+            story::outcome(&format_args!(
+                "but the count of /{path} is refused as an overflow"
+            ));
+        }
         if let Some(clients) = self.observed() {
             clients.count(key, direction, amount, is_admitted);
         }
@@ -191,8 +193,10 @@ impl Node {
         ensure!(
             COUNTED_EXACTLY_ONCE,
             is_admitted == fits,
-            "{} admits {amount} for /{path}: {is_admitted}, expected {fits}",
-            self.name()
+            "{} {} a count of {amount} for /{path}, although its total would {}",
+            self.name(),
+            if is_admitted { "accepts" } else { "refuses" },
+            if fits { "fit" } else { "overflow" }
         );
         self.observe()?;
         if is_admitted && amount > 0 {
@@ -248,7 +252,8 @@ impl Node {
         ensure!(
             COUNTED_EXACTLY_ONCE,
             total == expected,
-            "{name} has counted {expected} of /{path}, but its sub-counter is {total}"
+            "{name} has {total} as the total of its own {} of /{path}, expected {expected}",
+            ["increments", "decrements"][direction as usize]
         );
         Ok(())
     }
@@ -293,7 +298,7 @@ impl Node {
         ensure!(
             COUNTED_EXACTLY_ONCE,
             outranks,
-            "the commit of {name} lacks a newer version of {written}"
+            "{name} should commit {written} above the earlier priority, but does not"
         );
         ensure!(
             SINGLE_WRITER,
@@ -338,7 +343,7 @@ impl Node {
         ensure!(
             PUBLISHES_IN_TIME,
             has_advanced || self.storage.store.running.fold.is_some(),
-            "the sweep of {} makes no progress",
+            "{} should publish some of its committed counts, but publishes none",
             self.name()
         );
         self.observe()?;
@@ -347,7 +352,7 @@ impl Node {
             ensure!(
                 PUBLISHES_IN_TIME,
                 missing.is_empty(),
-                "the sweep of {} ends without {missing}",
+                "{} should have published all its earlier commits, but has omitted {missing}",
                 self.name()
             );
         } else {
@@ -386,7 +391,7 @@ impl Node {
         ensure!(
             RECORDS_SURVIVE,
             missing.is_empty(),
-            "{} closes its store without folding {missing}",
+            "{} removes its log, but its database lacks {missing}",
             self.name()
         );
         Ok(())
@@ -399,7 +404,7 @@ impl Node {
         ensure!(
             COUNTED_EXACTLY_ONCE,
             *logged == self.committed,
-            "{name} has written {}, expected {}",
+            "{name} has written {:#}, expected {:#}",
             logged.beyond(&self.committed),
             self.committed.beyond(logged)
         );
@@ -408,14 +413,14 @@ impl Node {
             ensure!(
                 COUNTED_EXACTLY_ONCE,
                 vanished.is_empty(),
-                "a scan of the table of {name} lacks {vanished}"
+                "{name} had published {vanished}, but its table no longer has that"
             );
             let new = table.beyond(&self.published);
             let is_committed = |(key, version)| self.committed.get(key) == version;
             ensure!(
                 COUNTED_EXACTLY_ONCE,
                 new.iter_from("").all(is_committed),
-                "{name} publishes {new}, but has committed {}",
+                "{name} publishes {new:#}, but has committed {:#}",
                 self.committed
             );
             self.published = table;
@@ -466,8 +471,9 @@ impl Node {
             ensure!(
                 PUBLISHES_IN_TIME,
                 must_publish == expected,
-                "{} publishes before it merges {}: {must_publish}, expected {expected}",
+                "{} should {}publish its commits before it merges {}, but decides otherwise",
                 self.name(),
+                if expected { "" } else { "not " },
                 Versions::of(entries)
             );
             self.check_known_versions(entries)?;
@@ -528,9 +534,12 @@ impl Node {
             ensure!(
                 COUNTED_EXACTLY_ONCE,
                 known.is_none_or(|known| known == stored),
-                "{} would merge {key} against the version {:?}, but has counted {stored:?}",
+                "{} would merge against the cached entry {} at priority {}, but stores {} at priority {}",
                 self.name(),
-                known.unwrap_or_default()
+                entry_text(key, known.unwrap_or_default()),
+                known.unwrap_or_default().priority,
+                entry_text(key, stored),
+                stored.priority
             );
         }
         Ok(())
@@ -544,7 +553,7 @@ impl Node {
         ensure!(
             COUNTED_EXACTLY_ONCE,
             changed.iter().eq(expected.iter_from("")) && hidden.is_empty(),
-            "{} changes {}, expected {expected}",
+            "the merge at {} changes {:#}, expected {expected:#}",
             self.name(),
             Versions::of(changed)
         );

@@ -11,6 +11,7 @@ use super::node::{Node, delta};
 use super::properties::{Outcome, ensure};
 use super::reference::{Versions, store_key};
 use super::store::Store;
+use crate::story;
 use crate::world::Witnessed;
 
 /// The counters of actions. The entries of the second lie between those of `k`.
@@ -158,8 +159,9 @@ impl Cluster {
             ensure!(
                 ACTIONS_COUNT_ONCE,
                 node.replica.is_repairing(),
-                "{name} refuses a removal without a repair"
+                "{name} refuses a removal, although it is not repairing"
             );
+            story::outcome(&"but the call is refused during a repair");
             return Ok(());
         }
         // A kill can end the call after its record is written, so the history learns its effect from a copy.
@@ -174,7 +176,7 @@ impl Cluster {
             ensure!(
                 ACTIONS_COUNT_ONCE,
                 new.0.keys().filter_map(|key| tagged(key)).count() == 1,
-                "{name} adds an action as {expected}, which a concurrent removal can cover"
+                "{name} should add the action under a new tag, but writes {expected:#}, which a concurrent removal can undo"
             );
         } else {
             witnessed.record("concurrent_removal", is_concurrent && !expected.is_empty());
@@ -203,7 +205,7 @@ impl Cluster {
             ensure!(
                 ACTIONS_COUNT_ONCE,
                 node.counts_of(action).0 == i128::from(adds && !is_counted_earlier),
-                "the count of {name} does not show its own change {expected}"
+                "{name} has written {expected}, but its count of the action does not show that"
             );
         }
         Ok(())
@@ -221,7 +223,7 @@ impl Cluster {
             ensure!(
                 ACTIONS_COUNT_ONCE,
                 matches!(count, 0 | 1),
-                "{} counts the action {id} of /{post} {count} times",
+                "{} counts the action {id} of /{post} {count} times, expected at most once",
                 node.name()
             );
             let has_seen_all = unseen.0.keys().all(|key| tagged(key) != Some(action));
@@ -229,7 +231,7 @@ impl Cluster {
             ensure!(
                 ACTIONS_COUNT_ONCE,
                 !has_seen_all || count - refunded == expected,
-                "{} has all tags of the action {id} of /{post}, and counts {} for it, expected {expected}",
+                "{} has seen every addition and removal of the action {id} of /{post}, and counts {} for it, expected {expected}",
                 node.name(),
                 count - refunded
             );

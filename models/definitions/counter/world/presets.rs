@@ -14,7 +14,7 @@ use crate::world::{Requirement, World as _};
 type Preset = preset::Preset<Cluster>;
 type Script<'a> = preset::Script<'a, Cluster>;
 
-const CAUGHT_UP: &str = "the nodes have caught up at the start";
+const CAUGHT_UP: &str = "the nodes begin connected and with equal entries";
 const REPLICATED: &[Requirement] = &[COUNTED_EXACTLY_ONCE, READS_ARE_EXACT, CONVERGENCE];
 const RECOVERED: &[Requirement] = &[RECORDS_SURVIVE, RECORDS_APPLY_ONCE, CRASH_IS_NOT_DAMAGE];
 
@@ -60,7 +60,7 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Counter>> {
     let preset = Preset::new("counter/search", "", bounds)
         .after(CAUGHT_UP, |script| script.settle())
         .only(
-            "the first node does not decrement, and a crash within a step strikes just before or after the first write since the nodes were quiet",
+            "the first node never decrements, and a crash in the middle of a step strikes just before or after the first write since the nodes were idle",
             |cluster, action| match *action {
                 Action::Node(node, NodeStep::Write(_, direction)) => node > 0 || direction == Incr,
                 Action::Node(_, NodeStep::Doom(operations)) => operations < 2 && cluster.default_step().is_none(),
@@ -115,7 +115,7 @@ fn backups() -> Preset {
 fn relay() -> Preset {
     Preset::new(
         "counter/relay",
-        "Checks the current core on a chain of nodes, which relay counts and depths while one \
+        "Checks the current core on a chain of nodes, which relay each other's counts while one \
          loses its disk.",
         &[
             ("replicas", 3),
@@ -127,7 +127,7 @@ fn relay() -> Preset {
     )
     .full(&[("calls", 2), ("writers", 3)])
     .after(
-        "the nodes form a chain, and have caught up at the start",
+        "the nodes form a chain, and begin connected and with equal entries",
         |script| {
             deploy(script, Topology::Chain, Feature::Plain);
             if script.setup.variant.is_some() {
@@ -152,8 +152,8 @@ fn relay() -> Preset {
 fn large() -> Preset {
     Preset::new(
         "counter/large",
-        "Checks the current core on 68 counters, whose sweeps, lookups and passes take several \
-         slices.",
+        "Checks the current core on 68 counters, too many to publish, look up or compare \
+         in one go.",
         &[
             ("keys", 68),
             ("scale", 7),
@@ -165,7 +165,7 @@ fn large() -> Preset {
     )
     .full(&[("faults", 1)])
     .after(
-        "each node has counted every key, and the nodes have caught up",
+        "at the start, each node has counted every key and has the counts of the others",
         |script| {
             deploy(script, Topology::Mesh, Feature::ManyKeys);
             for node in 0..script.world().nodes.len() {
@@ -190,7 +190,7 @@ fn syncs() -> Preset {
         deploy(script, Topology::Mesh, Feature::PeriodicSync)
     })
     .only(
-        "the calls are increments and syncs, and no node is killed within a step",
+        "the only calls are increments and syncs, and no node crashes in the middle of a step",
         |cluster, action| increments(cluster, action) || is_any(action, &["sync"]),
     )
     .reaches("merged", REPLICATED)
@@ -230,7 +230,7 @@ fn overflow() -> Preset {
     )
     .full(&[("calls", 3)])
     .after(
-        "each node has counted every key, and the nodes have caught up",
+        "at the start, each node has counted every key and has the counts of the others",
         |script| {
             deploy(script, Topology::Mesh, Feature::LargeAmounts);
             count_all(script);
@@ -253,7 +253,7 @@ fn cache() -> Preset {
     )
     .full(&[("calls", 3)])
     .after(
-        "each node has incremented and decremented one key, and the nodes have caught up",
+        "at the start, each node has incremented and decremented one key and has the counts of the others",
         |script| {
             script.settle();
             for node in 0..script.world().nodes.len() {
@@ -270,7 +270,7 @@ fn cache() -> Preset {
 fn sources() -> Preset {
     Preset::new(
         "counter/sources",
-        "Checks the current core on a larger mesh, whose nodes lose one source after another.",
+        "Checks the current core on a larger mesh, whose nodes must relay counts as links fail.",
         &[
             ("replicas", 4),
             ("faulty_nodes", 2),
@@ -282,7 +282,7 @@ fn sources() -> Preset {
     )
     .full(&[("disconnects", 1), ("calls", 2)])
     .after(
-        "the first node has counted, and the nodes have caught up",
+        "at the start, all nodes have one count of the first node",
         |script| {
             script.settle();
             write(script, 0, 0, Incr);
@@ -321,7 +321,7 @@ fn upgrade() -> Preset {
     )
     .full(&[("calls", 2)])
     .after(
-        "two nodes have migrated the same action, and the nodes have caught up",
+        "at the start, two nodes have each upgraded a store with the same action, and all nodes have equal entries",
         |script| {
             deploy(script, Topology::Mesh, Feature::Upgrade);
         },
@@ -333,7 +333,7 @@ fn upgrade() -> Preset {
 fn mesh() -> Preset {
     Preset::new(
         "counter/mesh",
-        "Checks the current core on a mesh that omits relays, while links break, stall or stay \
+        "Checks the current core on a mesh that sends each count only once, while links break, stall or stay \
          cut.",
         &[
             ("replicas", 3),
@@ -346,7 +346,7 @@ fn mesh() -> Preset {
     .full(&[("faults", 2)])
     .after(CAUGHT_UP, |script| script.settle())
     .only(
-        "the calls are increments and timers, and only links fail",
+        "clients only increment, and only links fail, heal or are relied on again",
         |cluster, action| match action {
             Action::Link(..) => true,
             _ => is_any(action, &["write"]) && increments(cluster, action),
@@ -359,7 +359,7 @@ fn mesh() -> Preset {
 fn breaks() -> Preset {
     Preset::new(
         "counter/breaks",
-        "Checks the current core on a pass of several pages, whose connection breaks at any step.",
+        "Checks the current core on a catch-up of several messages, whose connection breaks at any step.",
         &[
             ("keys", 4),
             ("calls", 1),
@@ -369,7 +369,7 @@ fn breaks() -> Preset {
     )
     .full(&[("disconnects", 2), ("preemptions", 2)])
     .after(
-        "each node has counted every key, and the last has then lost its disk",
+        "at the start, each node has counted every key, and the last has then lost its disk",
         |script| {
             script.settle();
             count_all(script);
@@ -396,7 +396,7 @@ fn damage() -> Preset {
     )
     .full(&[("calls", 1), ("preemptions", 1)])
     .after(
-        "the nodes form a ring, and each has counted every key and folded its log",
+        "the nodes form a ring, and at the start each has counted every key and moved its log into its database",
         |script| {
             deploy(script, Topology::Ring, Feature::PeriodicSync);
             count_all(script);
@@ -414,7 +414,7 @@ fn repair() -> Preset {
     )
     .full(&[("writers", 2), ("faulty_nodes", 2), ("events", 2)])
     .after(
-        "each node has counted every key, and the first has a damaged entry",
+        "at the start, each node has counted every key, and the first has a damaged entry",
         |script| {
             deploy(script, Topology::Mesh, Feature::PeriodicSync);
             count_all(script);
@@ -423,7 +423,7 @@ fn repair() -> Preset {
         },
     )
     .only(
-        "the calls are reads, increments and syncs, and no node is killed within a step",
+        "the only calls are reads, increments and syncs, and no node crashes in the middle of a step",
         |cluster, action| increments(cluster, action) || is_any(action, &["read", "sync"]),
     )
     .reaches("repaired", &[REPAIR_ENDS])
@@ -444,7 +444,7 @@ fn folds() -> Preset {
     )
     .full(&[("power_failures", 1)])
     .after(
-        "the nodes have caught up, and the first has then committed until it folds",
+        "at the start, the first of the connected nodes has committed so much that it is moving its log into its database",
         |script| {
             deploy(script, Topology::Mesh, Feature::PeriodicSync);
             let keys = script.world().deployment.keys;
@@ -457,7 +457,7 @@ fn folds() -> Preset {
         },
     )
     .only(
-        "the calls are increments, syncs and the steps of a fold",
+        "the only calls are increments, syncs, and the steps that move the log into the database",
         |cluster, action| {
             increments(cluster, action)
                 || is_any(action, &["doom", "sync", "fold", "resize", "remove_log"])
@@ -497,7 +497,7 @@ fn workload() -> Preset {
 fn unsynced() -> Preset {
     Preset::new(
         "counter/unsynced",
-        "Checks the current core like `counter/workload`, on nodes that sync periodically or on \
+        "Checks the current core under a fixed workload, on nodes that sync periodically or on \
          demand.",
         &[
             ("keys", 4),
@@ -538,7 +538,7 @@ fn generations() -> Preset {
     .full(&[("calls", 8), ("copies", 1)])
     .after(CAUGHT_UP, |script| script.settle())
     .only(
-        "the calls are rounds of a fixed workload, and nodes stop only when all are quiet",
+        "the calls come in rounds of a fixed workload, and nodes stop only when all are idle",
         |cluster, action| {
             rounds(cluster, action)
                 && !is_any(action, &["doom"])
@@ -584,26 +584,27 @@ fn is_plain_fault(action: &Action) -> bool {
     !is_any(action, Cluster::CALLS) && !is_any(action, &["doom"])
 }
 
-const INCREMENTS: &str = "the calls are increments, and no node is killed within a step";
+const INCREMENTS: &str =
+    "the only calls are increments, and no node crashes in the middle of a step";
 
 fn increments(_: &Cluster, action: &Action) -> bool {
     matches!(action, Action::Node(_, NodeStep::Write(_, Incr))) || is_plain_fault(action)
 }
 
-const SINGLE_CALLS: &str = "each call is a single request";
+const SINGLE_CALLS: &str = "each call is a single request, and not a round of several";
 
 fn single_calls(_: &Cluster, action: &Action) -> bool {
     *action != Action::Round
 }
 
-const ACTS: &str = "the calls add and remove actions, and no node is killed within a step";
+const ACTS: &str = "the only calls add or remove a user's action, such as a like, and no node crashes in the middle of a step";
 
 fn acts(_: &Cluster, action: &Action) -> bool {
     is_any(action, &["act"]) || is_plain_fault(action)
 }
 
 const ROUNDS: &str =
-    "the calls are rounds of a fixed workload, each of which waits until the nodes are quiet";
+    "the calls come in rounds of a fixed workload, and each round waits until the nodes are idle";
 
 fn rounds(cluster: &Cluster, action: &Action) -> bool {
     match action {

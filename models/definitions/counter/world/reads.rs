@@ -7,7 +7,7 @@ use super::deployment::path;
 use super::node::Node;
 use super::posts::{action, tagged};
 use super::properties::{Outcome, ensure};
-use super::reference::{DIRECTIONS, StoreKey, store_key};
+use super::reference::{DIRECTIONS, StoreKey, entry_text, store_key, sums_text};
 use super::sessions::report;
 use super::trials::STRANGER;
 
@@ -21,8 +21,10 @@ impl Node {
         ensure!(
             READS_ARE_EXACT,
             sums == expected,
-            "{} reads the increments and decrements {sums:?} of /{path}, expected {expected:?}",
-            self.name()
+            "{} reads /{path} as {}, expected {}",
+            self.name(),
+            sums_text(sums),
+            sums_text(expected)
         );
         Ok(())
     }
@@ -34,7 +36,7 @@ impl Node {
             ensure!(
                 READS_ARE_EXACT,
                 self.replica.is_repairing(),
-                "{} refuses a read without a repair",
+                "{} refuses a read, although it is not repairing",
                 self.name()
             );
             return Ok(false);
@@ -60,7 +62,7 @@ impl Node {
             ensure!(
                 READS_ARE_EXACT,
                 page.next.as_ref().is_none_or(|next| *next > current),
-                "the listing of {name} stalls at {current}"
+                "{name} lists its counters, but does not get past {current}"
             );
             listed.extend(page.paths);
             cursor = page.next;
@@ -77,7 +79,9 @@ impl Node {
             ensure!(
                 READS_ARE_EXACT,
                 sums == expected.map(Some),
-                "the table of {name} does not sum /{path} to {expected:?}"
+                "the table of {name} sums /{path} to {}, expected {}",
+                sums_text(sums.map(Option::unwrap_or_default)),
+                sums_text(expected)
             );
             let is_stored = expected != [0; 2];
             let is_counted = self.expected_sums(path) != [0; 2];
@@ -91,7 +95,7 @@ impl Node {
             ensure!(
                 READS_ARE_EXACT,
                 is_exact,
-                "{name} lists /{path} as stored: {is_listed}, as new: {is_listed_as_new}, and as cached: {is_listed_as_cached}"
+                "{name} lists /{path} as stored: {is_listed}, as new: {is_listed_as_new}, and as cached: {is_listed_as_cached}, expected {is_stored}, {is_new} and {is_counted}"
             );
             stored += u64::from(is_stored);
             counted += u64::from(is_counted);
@@ -100,12 +104,13 @@ impl Node {
         ensure!(
             READS_ARE_EXACT,
             count == stored,
-            "{name} finds {count} of {stored} stored counters"
+            "{name} finds {count} stored counters, expected {stored}"
         );
         ensure!(
             READS_ARE_EXACT,
             self.cache().total_counters() == counted,
-            "the cache of {name} miscounts its {counted} counters"
+            "the cache of {name} knows of {} counters, expected {counted}",
+            self.cache().total_counters()
         );
         // Cached counters go first, since the other reads evict them.
         for path in self.deployment.paths() {
@@ -132,10 +137,12 @@ impl Node {
             for direction in DIRECTIONS {
                 let key = store_key(direction, path, &self.writer);
                 let total = self.committed.get(&key).total + self.staged.get(&key).total;
+                let (found, expected) = (cached.add(direction, 1), total.saturating_add(1));
                 ensure!(
                     COUNTED_EXACTLY_ONCE,
-                    cached.add(direction, 1) == total.saturating_add(1),
-                    "{} would not count /{path} on from {total}",
+                    found == expected,
+                    "one more {} of /{path} would take {}'s own total to {found}, expected {expected}",
+                    ["increment", "decrement"][direction as usize],
                     self.name()
                 );
             }
@@ -170,7 +177,7 @@ impl Node {
                 ensure!(
                     COMPARISONS_ARE_EXACT,
                     !reply.contains(&true),
-                    "{} keeps an outdated digest",
+                    "{} keeps a digest that no longer matches its entries",
                     self.name()
                 );
             }
@@ -180,9 +187,12 @@ impl Node {
         ensure!(
             SENDS_EVERY_CHANGE,
             unsent.peek().is_none(),
-            "a pass of {} skips {:?}",
+            "{} should send all entries to a peer that has none, but skips {}",
             self.name(),
-            unsent.peek()
+            unsent
+                .next()
+                .map(|(key, version)| entry_text(key, version))
+                .unwrap_or_default()
         );
         for replica in [&sender, &fresh] {
             let ranges = replica.kept_digests();
@@ -192,8 +202,9 @@ impl Node {
             ensure!(
                 DIGESTS_ARE_BOUNDED,
                 bytes <= replica.config().max_digest_bytes,
-                "after a pass, {} keeps digests with {bytes} bytes of keys",
-                self.name()
+                "after a comparison with a peer, {} keeps digests with {bytes} bytes of keys, expected at most {}",
+                self.name(),
+                replica.config().max_digest_bytes
             );
         }
         Ok(())
@@ -225,8 +236,8 @@ impl Node {
             ensure!(
                 READS_SURVIVE_DAMAGE,
                 is_refused || !self.committed.lacks(key, version),
-                "{name} answers requests that need {key} during the repair of {}",
-                self.storage.store.destroyed
+                "{name} has lost {} to damage, but does not refuse the calls that need it",
+                entry_text(key, version)
             );
         }
         self.check_completeness().map(drop)

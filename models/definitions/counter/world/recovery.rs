@@ -2,6 +2,7 @@
 
 use concord_counter::transfer::{KeyRange, Rebuild, Replay};
 use concord_counter::wal::{Host as _, Recovered, Wal};
+use concord_search::readable::counted;
 
 use super::disk::{Damage, Process, Survivors};
 use super::properties::{Outcome, ensure};
@@ -21,7 +22,7 @@ impl History {
         ensure!(
             CRASH_IS_NOT_DAMAGE,
             !is_alarmed || self.damages > 0,
-            "an undamaged log reports {} lost and {} discarded records",
+            "the log was never damaged and should open, but recovery reports damage (records lost: {}, discarded: {})",
             recovered.lost(),
             recovered.discarded()
         );
@@ -33,7 +34,7 @@ impl History {
         ensure!(
             RECORDS_SURVIVE,
             broken <= self.breakable,
-            "{broken} synced records are missing, but damage explains at most {}",
+            "recovery should find every durable record, but misses {broken}, of which damage explains {}",
             self.breakable
         );
         if is_refused && recovered.lost() > 0 {
@@ -44,7 +45,7 @@ impl History {
             ensure!(
                 RECORDS_APPLY_ONCE,
                 Some(found) == payload(end),
-                "recovery returns another record than number {}",
+                "recovery should return record {} next, but returns another",
                 end + 1
             );
             end += 1;
@@ -52,7 +53,8 @@ impl History {
         ensure!(
             RECORDS_APPLY_ONCE,
             recovered.checkpoint().folded == end as u64,
-            "the checkpoint does not end at record {end}"
+            "the checkpoint after the recovery ends at record {}, expected {end}",
+            recovered.checkpoint().folded
         );
         let required = match self.damages {
             0 if self.has_lost_power => self.durable,
@@ -64,7 +66,8 @@ impl History {
         ensure!(
             RECORDS_SURVIVE,
             end >= required,
-            "the store opens with {end} of {required} records"
+            "the store opens with {}, expected at least {required}",
+            counted(end, "record")
         );
         for index in (end..self.records.len()).filter(|index| is_intact(*index)) {
             let is_excused = index > end && has_discarded && !self.records[index].follows_synced;
@@ -100,7 +103,7 @@ impl History {
         ensure!(
             COUNTED_EXACTLY_ONCE,
             entries == expected,
-            "the log replays {entries}, expected {expected}"
+            "the log replays {entries:#}, expected {expected:#}"
         );
         Ok(entries)
     }
@@ -114,14 +117,14 @@ impl Store {
         ensure!(
             DATABASE_IS_SEPARATE,
             self.lens.contains(&len) || self.history.has_two_faults(),
-            "the database finds {len} bytes, but has set {}",
+            "the database finds that it has {len} bytes, expected the {} that it has set",
             self.lens[0]
         );
         let Some(checkpoint) = self.database.checkpoint else {
             ensure!(
                 DATABASE_IS_SEPARATE,
                 self.wal.is_none(),
-                "a removed log has an anchor"
+                "the log was removed, but the file still points to it"
             );
             return Ok(None);
         };
@@ -133,7 +136,7 @@ impl Store {
         ensure!(
             DATABASE_IS_SEPARATE,
             !is_exposed || recovered.damage().is_some(),
-            "a log without an anchor is left to the database"
+            "the file no longer points to its log, so the database could overwrite its records, but recovery reports no damage"
         );
         Ok(Some(recovered))
     }
@@ -259,7 +262,7 @@ impl Store {
             ensure!(
                 READS_SURVIVE_DAMAGE,
                 plan.lost.iter().any(covers),
-                "a rebuild forgets a part of a lost range"
+                "the rebuild of a damaged store should mark all lost keys for repair, but omits some"
             );
         }
         self.destroyed = destroyed.beyond(&database.entries);

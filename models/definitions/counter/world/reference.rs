@@ -10,6 +10,7 @@ use concord_counter::transfer::{Entries, Version};
 
 use super::posts::SHARED;
 use crate::shared::Shared;
+use crate::violation::braced;
 
 pub(super) const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
 
@@ -68,6 +69,15 @@ impl Versions {
         self.0.is_empty()
     }
 
+    /// Returns a text that is short enough for the label of a message.
+    pub(super) fn abridged(&self) -> String {
+        const MOST: usize = 3;
+        let first = self.iter_from("").take(MOST);
+        let texts = first.map(|(key, version)| entry_text(key, version));
+        let rest = self.0.len().saturating_sub(MOST);
+        braced(texts.chain((rest > 0).then(|| format!("and {rest} more"))))
+    }
+
     /// Returns the sums of a counter's increments and decrements.
     pub(super) fn sums(&self, path: &str) -> [u128; 2] {
         DIRECTIONS.map(|direction| {
@@ -81,30 +91,61 @@ impl Versions {
     }
 }
 
-/// Writes `a2+/k=5@3` for the total 5, at priority 3, of the increments of `/k` by generation 2 of node `a`.
+/// The alternate form adds the priorities, for a comparison in which only they may differ.
 impl Display for Versions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("{")?;
-        for (index, (key, version)) in self.iter_from("").enumerate() {
-            let separator = if index == 0 { "" } else { " " };
-            if let Some(key) = key.strip_suffix(SHARED) {
-                write!(f, "{separator}{key}={version:?}")?;
-                continue;
-            }
-            let StoreKey {
-                path,
-                node,
-                generation,
-            } = StoreKey::parse(key);
-            let generation = generation.trim_start_matches('0');
-            let sign = if key.starts_with("/STATS/decr") {
-                '-'
+        let texts = self.iter_from("").map(|(key, version)| {
+            let text = entry_text(key, version);
+            if f.alternate() {
+                format!("{text} at priority {}", version.priority)
             } else {
-                '+'
-            };
-            write!(f, "{separator}{node}{generation}{sign}/{path}={version:?}")?;
-        }
-        f.write_str("}")
+                text
+            }
+        });
+        f.write_str(&braced(texts))
+    }
+}
+
+/// Returns `/k: +5 of a` for the total 5 of the increments of `/k` by node `a`.
+pub(super) fn entry_text(key: &str, version: Version) -> String {
+    let tag = key.strip_prefix("/ACTIONS/");
+    if let Some((action, adder)) = tag.and_then(|tag| tag.strip_suffix(SHARED)?.rsplit_once('/')) {
+        let (id, post) = action.split_once('/').unwrap_or_default();
+        let (generation, node) = adder.split_at(adder.len().saturating_sub(1));
+        let state = ["removed", "added"][version.priority as usize % 2];
+        return format!(
+            "/{post}: action {id} of {} {state}",
+            writer_text(node, generation)
+        );
+    }
+    let StoreKey {
+        path,
+        node,
+        generation,
+    } = StoreKey::parse(key);
+    let writer = match node.strip_suffix('%') {
+        Some(id) => format!("old action {id}"),
+        None if key.ends_with(SHARED) => format!("action {node}"),
+        None => writer_text(node, generation),
+    };
+    let sign = if key.starts_with("/STATS/decr") {
+        '-'
+    } else {
+        '+'
+    };
+    format!("/{path}: {sign}{} of {writer}", version.total)
+}
+
+/// Formats the sums of a counter's increments and decrements.
+pub(super) fn sums_text([increments, decrements]: [impl Display; 2]) -> String {
+    format!("+{increments} -{decrements}")
+}
+
+fn writer_text(node: &str, generation: &str) -> String {
+    match generation.trim_start_matches('0') {
+        "1" => node.to_owned(),
+        "@" | "ffffffffffffffff" => format!("{node} (earlier release)"),
+        generation => format!("{node} (generation {generation})"),
     }
 }
 

@@ -10,8 +10,9 @@ use super::posts::ACTIONS;
 use super::properties::Outcome;
 use super::store::DATABASE_LENS;
 use crate::rounds::Rounds;
+use crate::story;
 use crate::world::preset::Searched;
-use crate::world::{Setup, Size, Witnessed};
+use crate::world::{Setup, Size, Witnessed, World as _};
 
 /// The number of steps after which the protocol must be quiet. It is far above the length of any catch-up.
 const MAX_STEPS: usize = 20_000;
@@ -199,6 +200,10 @@ impl Cluster {
                 let calls = self.calls(&self.nodes[index]);
                 let position = (STRIDE * (number + index * index)).checked_rem(calls.len());
                 if let Some(position) = position {
+                    if story::is_told() {
+                        let call = Action::Node(index, calls[position]);
+                        story::outcome(&self.describe(&call).unwrap_or_else(|| call.to_string()));
+                    }
                     self.step_node(index, calls[position], witnessed)?;
                 }
             }

@@ -155,8 +155,14 @@ impl Node {
         ensure!(
             COMPLETE_HAS_ALL,
             is_complete == (depth == self.replica.config().max_depth),
-            "{} reports complete: {is_complete} at depth {depth}",
-            self.name()
+            "{} considers itself {} at depth {depth}, but completeness is depth {}",
+            self.name(),
+            if is_complete {
+                "complete"
+            } else {
+                "incomplete"
+            },
+            self.replica.config().max_depth
         );
         Ok(is_complete)
     }
@@ -226,7 +232,7 @@ impl Node {
         ensure!(
             SENDS_EVERY_CHANGE,
             has_new_pass,
-            "{} would make no further pass if its peer lost the source {source} now",
+            "{} should compare all entries again if its peer lost the source {source} now, but would not",
             self.name()
         );
         Ok(())

@@ -216,7 +216,7 @@ impl Store {
             ensure!(
                 RECORDS_SURVIVE,
                 missing.is_empty(),
-                "a checkpoint passes over {missing}"
+                "a checkpoint marks a record as folded, but the database lacks its {missing}"
             );
         }
         self.database.checkpoint = Some(end);
@@ -254,7 +254,7 @@ impl Store {
         ensure!(
             DATABASE_IS_SEPARATE,
             is_zero,
-            "the database grows by stale bytes"
+            "the database should grow by zeros, but gets old bytes of the log"
         );
         self.lens[0] = len;
         Ok(())

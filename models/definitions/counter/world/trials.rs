@@ -11,7 +11,7 @@ use super::deployment::path;
 use super::node::{Node, delta};
 use super::posts::action;
 use super::properties::{Outcome, ensure};
-use super::reference::{DIRECTIONS, Versions, store_key};
+use super::reference::{DIRECTIONS, Versions, store_key, sums_text};
 use super::store::Store;
 
 /// A peer that is not part of the world.
@@ -58,8 +58,11 @@ impl Node {
             ensure!(
                 JOINS_ARE_DURABLE,
                 (0..2).all(|sum| read[sum] <= logged[sum] + staged[sum]),
-                "{} lets clients read {read:?} of /{path}, but has stored {logged:?} and staged {staged:?}",
-                self.name()
+                "{} lets clients read /{path} as {}, but has stored only {} and staged {}",
+                self.name(),
+                sums_text(read),
+                sums_text(logged),
+                sums_text(staged)
             );
         }
         // Each call should be refused, but only its effects matter.
@@ -75,7 +78,7 @@ impl Node {
         ensure!(
             COUNTED_EXACTLY_ONCE,
             unlogged.is_empty() && after.logged == before.logged,
-            "{} publishes {unlogged} and writes {}",
+            "{} should change nothing more, but publishes {unlogged} and writes {}",
             self.name(),
             after.logged.beyond(&before.logged)
         );
@@ -103,8 +106,10 @@ impl Node {
             ensure!(
                 READS_ARE_EXACT,
                 sums == expected,
-                "a reader of {} has the sums {sums:?} of /{path}, expected {expected:?}",
-                self.name()
+                "a thread of {} reads /{path} as {}, expected {}",
+                self.name(),
+                sums_text(sums),
+                sums_text(expected)
             );
             Ok(())
         };
@@ -140,7 +145,7 @@ impl Node {
         ensure!(
             SINGLE_WRITER,
             matches!(result, Err(process::Error::Outdated)) && copy.ensure_running().is_err(),
-            "{} would not notice a second writer",
+            "{} should stop if another process counted under its generation, but would go on",
             self.name()
         );
         Ok(())
@@ -185,8 +190,9 @@ impl Node {
         ensure!(
             READS_ARE_EXACT,
             self.oracle.iter().map(|(path, _)| path).eq(&listed),
-            "a scan of {} lists {listed:?}",
-            self.name()
+            "a scan of {} lists the counters {listed:?}, expected {:?}",
+            self.name(),
+            Vec::from_iter(self.oracle.iter().map(|(path, _)| path))
         );
         Ok(())
     }

@@ -4,11 +4,11 @@ use concord_counter::keys::saturate;
 use concord_counter::{DataKey, Direction};
 
 use super::Cluster;
-use super::action::{Action, LinkStep, NodeStep};
+use super::action::{Action, LinkStep, NodeStep, Route};
 use super::clients::Sums;
-use super::deployment::{Feature, path};
+use super::deployment::{Feature, NAMES, path};
 use super::node::Node;
-use super::reference::{StoreKey, Versions};
+use super::reference::{StoreKey, Versions, entry_text};
 use crate::view::{Counter, Event, Events, Reader};
 
 pub(super) fn read(cluster: &Cluster, nodes: &mut Reader<'_, Counter>) {
@@ -92,25 +92,72 @@ fn read_values(node: &Node, reading: &mut Counter) {
     }
 }
 
-/// Describes a count with its amount.
+/// Describes an action whose arguments depend on the state.
 pub(super) fn describe(cluster: &Cluster, action: Action) -> Option<String> {
-    let Action::Node(node, step) = action else {
-        return None;
+    match action {
+        Action::Node(node, step) => describe_at(&cluster.nodes[node], step),
+        Action::Link(route, step @ (LinkStep::Send | LinkStep::Deliver)) => {
+            Some(describe_traffic(cluster, route, step))
+        }
+        _ => None,
+    }
+}
+
+fn describe_at(node: &Node, step: NodeStep) -> Option<String> {
+    let (name, store) = (node.name(), &node.storage.store);
+    let count = |key, direction: Direction, earlier| {
+        let verb = ["increments", "decrements"][direction as usize];
+        let amount = node.deployment.amount(key, node.counts + earlier);
+        format!("{verb} /{} by {amount}", path(key))
     };
-    let (key, direction, rest) = match step {
-        NodeStep::Increment(key) => (key, Direction::Incr, ""),
-        NodeStep::Decrement(key) => (key, Direction::Decr, ""),
-        NodeStep::Write(key, direction) => (key, direction, ", and commits"),
+    let text = match step {
+        NodeStep::Increment(key) => count(key, Direction::Incr, 0),
+        NodeStep::Decrement(key) => count(key, Direction::Decr, 0),
+        NodeStep::Write(key, direction) => count(key, direction, 0) + ", and commits",
+        NodeStep::Stream(key) => count(key, Direction::Incr, 0) + ", commits and publishes",
+        NodeStep::Transaction(key) => format!(
+            "{} and {} in one transaction",
+            count(key, Direction::Incr, 0),
+            count((key + 1) % node.deployment.keys, Direction::Decr, 1)
+        ),
+        NodeStep::CountAll => {
+            ["increments", "decrements"][node.index % 2].to_owned() + " every key"
+        }
+        NodeStep::Sync if store.running.syncing.is_some() => {
+            "notes that its sync has ended".to_owned()
+        }
+        NodeStep::DamageEntry(index) => {
+            let (key, version) = store.database.entries.iter_from("").nth(index)?;
+            format!(
+                "loses the stored entry {} to damage",
+                entry_text(key, version)
+            )
+        }
+        NodeStep::Backup if !node.is_running => {
+            return Some(format!(
+                "the store of {name} is backed up while {name} is down"
+            ));
+        }
         _ => return None,
     };
-    let node = &cluster.nodes[node];
-    let verb = ["increments", "decrements"][direction as usize];
-    let amount = node.next_amount(key);
-    Some(format!(
-        "{} {verb} /{} by {amount}{rest}",
-        node.name(),
-        path(key)
-    ))
+    Some(format!("{name} {text}"))
+}
+
+fn describe_traffic(cluster: &Cluster, route: Route, step: LinkStep) -> String {
+    let (from, to) = (NAMES[route.from], NAMES[route.to]);
+    let lane = &cluster.lanes[cluster.lane(route)];
+    let text = match (step, lane.flight(cluster.deployment)) {
+        (LinkStep::Send, Some(reply)) => {
+            return format!("{from} receives {to}'s reply {}", reply.label);
+        }
+        (_, Some(message)) => return format!("{to} receives {from}'s message {}", message.label),
+        (LinkStep::Send, None) if lane.is_standing_by() => {
+            format!("{from} prepares to send to {to}")
+        }
+        (LinkStep::Send, None) => format!("{from} checks what {to} needs"),
+        (_, None) => format!("{to} goes on handling {from}'s message"),
+    };
+    text + route.suffix()
 }
 
 pub(super) fn events(cluster: &Cluster, action: Action, events: &mut Events) {

@@ -46,12 +46,17 @@ impl From<[u128; 2]> for Amounts {
     }
 }
 
-/// Omits the counters that read 0.
+/// Omits the counters that read 0, and abridges a long list.
 impl Display for Counter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const MOST: usize = 10;
         let values = self.values.iter().filter(|(_, value)| **value > 0);
-        f.write_str(&braced(
-            values.map(|(key, value)| format!("/{key}: {value}")),
-        ))
+        let mut texts = Vec::from_iter(values.map(|(key, value)| format!("/{key}: {value}")));
+        if texts.len() > MOST {
+            let rest = texts.split_off(MOST).len();
+            texts.push(format!("and {rest} more"));
+        }
+        let status = if self.is_repairing { ", repairing" } else { "" };
+        write!(f, "{}{status}", braced(texts))
     }
 }
