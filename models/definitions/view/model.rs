@@ -334,12 +334,7 @@ impl<M: Observable> Checkable for Observed<M> {
     }
 
     fn describe_step(&self, state: &Self::State, action: &M::Action) -> Option<String> {
-        let text = self.inner.describe_step(&state.inner, action);
-        let Some((_, false)) = self.inner.answer(&state.inner, action) else {
-            return text;
-        };
-        let text = text.unwrap_or_else(|| self.describe(action));
-        Some(format!("{text}, but the call is refused"))
+        self.inner.describe_step(&state.inner, action)
     }
 
     fn readable(&self, state: &Self::State) -> Value {

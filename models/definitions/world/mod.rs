@@ -13,7 +13,7 @@ use std::fmt::{Debug, Display};
 use std::hash::Hash;
 use std::ops::RangeInclusive;
 
-use concord_search::model::{Bound, Mark};
+use concord_search::model::Bound;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -52,11 +52,6 @@ pub(crate) trait World: Clone + Eq + Hash + Send + Sync + 'static {
 
     /// Describes an action with the arguments that this state gives it. The step adds its [outcomes](crate::story::outcome).
     fn describe(&self, _action: &Self::Action) -> Option<String> {
-        None
-    }
-
-    /// TEMPORARY
-    fn mark(_: &Self::Action) -> Option<Mark> {
         None
     }
 

@@ -163,7 +163,13 @@ impl<P: Protocol> Cluster<P> {
                     && !matches!(self.at_rest_cause(action), Some(Cause::DataLoss))
                     && before.written(&self.protocol) != after.written(&self.protocol);
                 if writes {
-                    marks.push(Mark::new(MarkKind::Write, letter(node)));
+                    let write = Mark::new(MarkKind::Write, letter(node));
+                    let is_end =
+                        |mark: &Mark| matches!(mark.kind, MarkKind::Stop | MarkKind::Crash);
+                    let end = marks
+                        .iter()
+                        .position(|mark| mark.lane == write.lane && is_end(mark));
+                    marks.insert(end.unwrap_or(marks.len()), write);
                 }
             }
             all.push(marks);

@@ -105,10 +105,17 @@ pub fn explain(model: &Description<'_>, path: &Path) -> Explanation {
     for mark in marks.iter().flatten() {
         for name in mark.from.iter().chain([&mark.lane]) {
             if lanes.iter().all(|lane| lane.name != *name) {
+                // A participant that starts before it stops was not running initially.
+                let mut own = marks.iter().flatten().filter(|mark| mark.lane == *name);
+                let first = own.find(|mark| {
+                    matches!(
+                        mark.kind,
+                        MarkKind::Start | MarkKind::Stop | MarkKind::Crash
+                    )
+                });
                 lanes.push(Lane {
                     name: name.clone(),
-                    // A lane whose first mark is a start is initially stopped.
-                    runs: mark.kind != MarkKind::Start,
+                    runs: first.is_none_or(|mark| mark.kind != MarkKind::Start),
                 });
             }
         }

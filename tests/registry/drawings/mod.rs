@@ -53,11 +53,11 @@ fn drawings(model: &str, variant: &str) -> Vec<(Vec<String>, Explanation)> {
 }
 
 #[test]
-fn a_lost_want_begins_at_the_step_that_sent_it() {
+fn a_lost_delivery_begins_at_the_step_that_sent_it() {
     for (_, drawing) in drawings("pullsync/uploaders", "partial_sealed") {
         let mut marks = drawing.steps.iter().flat_map(|step| &step.marks);
         let lost = marks.find(|mark| mark.kind == MarkKind::Lost).unwrap();
-        assert!(lost.text.is_some(), "{lost:?}");
+        assert!(lost.text.as_ref().unwrap().contains("delivery"), "{lost:?}");
         assert!(lost.sent.is_some_and(|sent| sent > 0), "{lost:?}");
     }
 }

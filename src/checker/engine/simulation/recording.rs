@@ -372,7 +372,11 @@ impl Recording {
 
 /// Returns the arrows of a sync session, which transfers operations in both directions.
 pub(crate) fn session_marks(initiator: u8, peer: u8) -> Vec<Mark> {
-    let arrow = |from, to| Mark::new(MarkKind::Answer, letter(to)).from(letter(from));
+    let arrow = |from, to| {
+        Mark::new(MarkKind::Answer, letter(to))
+            .from(letter(from))
+            .saying("sync")
+    };
     vec![arrow(initiator, peer), arrow(peer, initiator)]
 }
 
