@@ -33,6 +33,9 @@ const SCRIPT: &str = include_str!("page.js");
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; \
                       connect-src 'self'; base-uri 'none'; form-action 'none'";
 
+/// The length beyond which a line that qualifies a verdict is folded.
+const MAX_CAVEAT: usize = 240;
+
 /// The context in which models are rendered.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Mode<'a> {
@@ -63,7 +66,14 @@ fn has_passed(run: &Run) -> bool {
 
 /// Renders the restrictions and warnings that qualify a run's verdict.
 fn caveats(run: &Run) -> Html {
-    html! { @for line in text::caveats(run) { div .quiet { (line) } } }
+    html! {
+        @for line in text::caveats(run) {
+            // A long list would push the counterexample off the screen.
+            @if line.len() > MAX_CAVEAT && let Some((title, list)) = line.split_once(": ") {
+                details .quiet { summary { (title) ": " } (list) }
+            } @else { div .quiet { (line) } }
+        }
+    }
 }
 
 fn shortest(run: &Run) -> Option<&Counterexample> {

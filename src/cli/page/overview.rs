@@ -65,6 +65,7 @@ fn headline(models: &[ModelView<'_>], mode: Mode<'_>) -> Html {
             } @else if let [model] = models && let Some(run) = model.correct() && passed == total {
                 (mark(run))
                 @if run.strategy == Strategy::Simulation { ": the random walks have found no violation, which proves nothing" }
+                @if total > 1 { span .quiet { " (every variant is caught)" } }
             } @else if passed == total {
                 span .good { "✓ " (all) " passed" }
             } @else if passed + failed < total {

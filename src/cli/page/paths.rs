@@ -100,7 +100,7 @@ fn path(
                         (views::table(&explanation.views, at + 1))
                         ul .changes {
                             @for change in changes { li { (change) } }
-                            @if changes.is_empty() { li .quiet { "no visible change" } }
+                            @if changes.is_empty() && explanation.views.get(at) == explanation.views.get(at + 1) { li .quiet { "no visible change" } }
                         }
                     }
                 }

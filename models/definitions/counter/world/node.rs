@@ -471,7 +471,7 @@ impl Node {
             ensure!(
                 PUBLISHES_IN_TIME,
                 must_publish == expected,
-                "{} should {}publish its commits before it merges {}, but decides otherwise",
+                "{} should {}publish its own commits before it merges {}, but does the opposite",
                 self.name(),
                 if expected { "" } else { "not " },
                 Versions::of(entries)

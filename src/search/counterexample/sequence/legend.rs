@@ -4,7 +4,7 @@ use super::Sequence;
 use super::layout::{Label, Point, width};
 use crate::model::MarkKind;
 
-/// The width of a sample, and the space after a sample and after an entry.
+/// The width of a sample, and the space between it and its text.
 pub(super) const SAMPLE: usize = 28;
 const SPACE: usize = 12;
 const LINE: usize = 24;
@@ -51,7 +51,7 @@ pub(super) fn place(sequence: &Sequence<'_>, top: usize, right: usize) -> Vec<En
         if !occurs(sequence, sample) {
             continue;
         }
-        let length = SAMPLE + SPACE + width(text) + SPACE;
+        let length = SAMPLE + SPACE + width(text) + 2 * SPACE;
         if x + length > right {
             (x, y) = (SPACE, y + LINE);
         }

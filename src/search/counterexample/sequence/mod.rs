@@ -319,9 +319,9 @@ fn draw_arrow(svg: &mut String, arrow: &Arrow) -> fmt::Result {
 
 fn draw_entry(svg: &mut String, entry: &Entry) -> fmt::Result {
     let (x, y) = entry.start;
-    let (middle, right) = (x + SAMPLE / 2, x + SAMPLE);
+    let right = x + SAMPLE;
     match entry.sample {
-        Sample::Event(kind) => draw_event(svg, kind, (middle, y))?,
+        Sample::Event(kind) => draw_event(svg, kind, (right, y))?,
         Sample::Arrow(kind) => {
             let cross = match kind {
                 MarkKind::Lost => Some((right, y)),
@@ -336,7 +336,7 @@ fn draw_entry(svg: &mut String, entry: &Entry) -> fmt::Result {
             };
             draw_arrow(svg, &arrow)?;
         }
-        Sample::Stopped => draw_lane(svg, false, middle, y - 8..y + 8)?,
+        Sample::Stopped => draw_lane(svg, false, right, y - 8..y + 8)?,
         Sample::Value => draw_box(svg, (x, y - 7), (SAMPLE, 14))?,
     }
     draw_label(svg, &entry.label)
