@@ -14,10 +14,6 @@ impl LockedFile {
         try_lock(&file)?;
         Ok(Self(file))
     }
-
-    pub(crate) fn file(&self) -> &File {
-        &self.0
-    }
 }
 
 impl Drop for LockedFile {
@@ -37,7 +33,7 @@ mod tests {
         let lock = |try_lock: TryLock| LockedFile::new(file.reopen().unwrap(), try_lock);
         for try_lock in [File::try_lock, File::try_lock_shared] {
             let held = lock(try_lock).unwrap();
-            let _inherited = held.file().try_clone().unwrap();
+            let _inherited = held.0.try_clone().unwrap();
             assert!(matches!(
                 lock(File::try_lock),
                 Err(TryLockError::WouldBlock)

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::fs::{File, OpenOptions, TryLockError};
-use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::ops::Range;
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::ops::{Bound, Range};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use concord_counter::wal::Recovered;
 use data_encoding::HEXLOWER;
+use redb::backends::FileBackend;
 use redb::{
     BackendError, Key, StorageBackend, TableDefinition, TableHandle as _, Value, WriteTransaction,
 };
@@ -23,9 +24,7 @@ use super::pages::{
 use super::runs::chunk_len;
 use super::schema::{FORMAT, META};
 use crate::error::Error;
-use crate::file_lock::{LockedFile, TryLock};
 use crate::integrity::Damage;
-use crate::threads::locked;
 
 /// The maximum number of bytes of a key that a message shows.
 const MAX_SHOWN: usize = 100;
@@ -44,6 +43,9 @@ struct Loss {
     bytes: Range<u64>,
     cause: String,
 }
+
+/// Takes a lock of the kind that redb takes on an open store, which is independent of `flock`.
+type TryLock = fn(&FileBackend, Bound<u64>, Bound<u64>) -> Result<bool, BackendError>;
 
 type Visit<'a, E> = dyn FnMut(&[u8], &[u8]) -> Result<(), E> + 'a;
 
@@ -70,13 +72,21 @@ pub(crate) struct Salvage {
 impl Salvage {
     /// Opens a file that no process writes to.
     pub(crate) fn open_shared(path: &Path) -> Result<Self, Error> {
-        Self::open(path, File::options().read(true), File::try_lock_shared)
+        Self::open(
+            path,
+            File::options().read(true),
+            FileBackend::try_lock_shared_range,
+        )
     }
 
     /// Opens a file, and excludes all other processes from it.
     pub(super) fn open_exclusive(path: &Path) -> Result<Self, Error> {
         // Nothing is written, but NFS grants an exclusive lock only on a file that is open for writing.
-        Self::open(path, File::options().read(true).write(true), File::try_lock)
+        Self::open(
+            path,
+            File::options().read(true).write(true),
+            FileBackend::try_lock_range,
+        )
     }
 
     /// Opens a file, and locks it with `lock`. Fails unless it looks like a database, however damaged, of a known format.
@@ -96,13 +106,12 @@ impl Salvage {
         if !path.metadata().map_err(failed)?.is_file() {
             return Err(foreign("no file"));
         }
-        let file = options.open(path).map_err(failed)?;
-        let file = match LockedFile::new(file, lock) {
-            Ok(file) => file,
-            Err(TryLockError::WouldBlock) => return Err(Error::InUse { file: name }),
-            Err(TryLockError::Error(source)) => return Err(failed(source)),
-        };
-        let file = ReadOnlyFile(Arc::new(Mutex::new(file)));
+        let file = FileBackend::new(options.open(path).map_err(failed)?);
+        let is_locked = lock(&file, Bound::Unbounded, Bound::Unbounded);
+        if !is_locked.map_err(|error| failed(error.into()))? {
+            return Err(Error::InUse { file: name });
+        }
+        let file = ReadOnlyFile(Arc::new(Locked(file)));
         let len = file.len().map_err(|error| failed(error.into()))?;
         let mut header = Header([0; HEADER_SIZE]);
         let stored = len.min(HEADER_SIZE as u64) as usize;
@@ -419,19 +428,26 @@ fn shown(key: &[u8]) -> String {
     }
 }
 
+#[derive(Debug)]
+struct Locked(FileBackend);
+
+impl Drop for Locked {
+    fn drop(&mut self) {
+        // A child that another thread spawns would keep the lock of a closed descriptor until `exec`.
+        let _ = self.0.close();
+    }
+}
+
 #[derive(Clone, Debug)]
-struct ReadOnlyFile(Arc<Mutex<LockedFile>>);
+struct ReadOnlyFile(Arc<Locked>);
 
 impl StorageBackend for ReadOnlyFile {
     fn len(&self) -> Result<u64, BackendError> {
-        Ok(locked(&self.0).file().metadata()?.len())
+        self.0.0.len()
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        let guard = locked(&self.0);
-        let mut file = guard.file();
-        file.seek(SeekFrom::Start(offset))?;
-        Ok(file.read_exact(out)?)
+        self.0.0.read(offset, out)
     }
 
     fn set_len(&self, _: u64) -> Result<(), BackendError> {
