@@ -28,8 +28,10 @@ pub const FAULTS: &str = "faults";
 
 /// A function of the view. A predicate returns 0 or 1.
 pub type Measure<R> = Arc<dyn Fn(&View<R>) -> u64 + Send + Sync>;
+/// Describes the violation in a view.
 pub type Explainer<R> = Arc<dyn Fn(&View<R>) -> String + Send + Sync>;
 
+/// The kind of a user's question.
 #[derive(Clone)]
 pub enum Operator<R> {
     Always,
@@ -40,6 +42,7 @@ pub enum Operator<R> {
     Maximize,
 }
 
+/// A question with its name.
 #[derive(Clone)]
 pub struct Property<R> {
     pub name: &'static str,
@@ -96,6 +99,7 @@ impl<R> Properties<R> {
         self.excludes_faults || !self.excluded.is_empty()
     }
 
+    /// Returns whether the user has removed an event.
     pub fn excludes(&self, event: Event) -> bool {
         self.excludes_faults && event.is_fault() || self.excluded.contains(&event)
     }

@@ -62,14 +62,13 @@ pub(super) fn set_by_name(
     let bound = bounds.into_iter().find(|(known, _)| *known == name);
     match bound {
         Some((_, Bound(set))) => set(to).map_err(|why| {
-            // Any setter may return the text of `TryFromIntError`, which does not say which limit was passed. A bound is
-            // never negative, so only 0 can be too small for an integer type, such as `NonZeroU64`.
-            let reason = if to == 0 {
-                "it must be at least 1"
-            } else {
-                "it is too large"
-            };
-            let why = why.replace("out of range integral type conversion attempted", reason);
+            // Any setter may return the text of `TryFromIntError`, which speaks of Rust's types.
+            let why = why
+                .replace("number too large to fit in target type", "it is too large")
+                .replace(
+                    "number would be zero for non-zero type",
+                    "it must be at least 1",
+                );
             format!("{name}={to}: {why}")
         }),
         None if name == "nodes" && names.contains(&"replicas") => {
