@@ -11,7 +11,7 @@ use crossbeam_queue::ArrayQueue;
 
 pub(crate) const STD: &str = "std::sync::Mutex<VecDeque>";
 pub(crate) const PARKING_LOT: &str = "parking_lot::Mutex<VecDeque>";
-pub(crate) const LOCK_FREE: &str = "crossbeam-queue 0.3.12 ArrayQueue, counted";
+pub(crate) const LOCK_FREE: &str = "crossbeam-queue 0.3.14 ArrayQueue, counted";
 
 /// A message that is as large as a `Vec` but does not allocate.
 pub(crate) type Message = [u64; 3];

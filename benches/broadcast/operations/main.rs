@@ -17,7 +17,7 @@ use support::survey::{self, CONCORD, FLOOR, Survey};
 
 const CAPACITIES: [usize; 2] = [128, 65_536];
 
-const ARRAY: &str = "crossbeam-queue 0.3.12 ArrayQueue";
+const ARRAY: &str = "crossbeam-queue 0.3.14 ArrayQueue";
 const FLUME: &str = "flume 0.12.0";
 const ASYNC_CHANNEL: &str = "async-channel 2.5.0";
 const TOKIO: &str = "tokio 1 broadcast";

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{Seek as _, SeekFrom, Write as _};
+use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 use redb::backends::InMemoryBackend;
@@ -432,7 +432,10 @@ fn header_of_an_unknown_page_format_is_not_written() {
     let refusal = storage
         .write(0, &with_version(header, 1, 4))
         .expect_err("a refusal");
-    assert_eq!(refusal.to_string(), "redb writes file format 4, expected 3");
+    assert_eq!(
+        io::Error::from(refusal).to_string(),
+        "redb writes file format 4, expected 3"
+    );
     assert_eq!(storage.current_header().expect("a header").0, header);
 }
 
