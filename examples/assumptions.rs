@@ -92,14 +92,16 @@ fn pullsync() -> FaultTable {
             })
         })
     };
-    let kept = |view: &View<Pullsync>| {
+    let intact = |view: &View<Pullsync>| {
         let living = view.nodes.iter().filter(|node| !node.has_died());
-        let intact =
-            BTreeSet::from_iter(living.flat_map(|node| node.chunks.difference(&node.invalid)));
+        BTreeSet::from_iter(living.flat_map(|node| &node.chunks - &node.invalid))
+    };
+    // An upload that was invalid from the start cannot be lost.
+    let kept = move |view: &View<Pullsync>| {
+        let lost = &view.previous().map(intact).unwrap_or_default() - &intact(view);
         view.nodes
             .iter()
-            .flat_map(|node| &node.uploaded)
-            .all(|chunk| intact.contains(chunk))
+            .all(|node| node.uploaded.is_disjoint(&lost))
     };
     invariants::pullsync()
         .without(Event::Delete)

@@ -44,7 +44,7 @@ pub enum Event {
     Restore,
     /// A node's disk is copied to another node, or to a second process with its name.
     Copy,
-    /// A stored record is damaged, or a foreign writer changes it.
+    /// A stored record is damaged, or a foreign writer changes it. In pullsync, a client can also upload invalid data.
     Damage,
     /// A store is set to fail a coming call, or to let another writer precede it.
     StoreError,

@@ -8,6 +8,9 @@ use concord_search::readable::visible;
 
 use crate::text::{BOLD, Layout, WRITABLE, counted, explained, shell_word};
 
+/// The most steps that are printed for a value that is only the greatest seen.
+const MAX_PRINTED: usize = 20;
+
 /// Renders the maxima of these runs. Without a layout, each takes one line. `out` is the directory of saved files.
 pub(crate) fn text(runs: &[Run], layout: Option<Layout<'_>>, out: Option<&Path>) -> String {
     let mut text = String::new();
@@ -48,14 +51,15 @@ fn execution(maximum: &Maximum, layout: Layout<'_>) -> String {
             _ => "  a limit ended the search for its execution\n".to_owned(),
         };
     };
+    let length = counted(saved.counterexample.steps.len(), "step");
+    if !maximum.is_exact && saved.counterexample.steps.len() > MAX_PRINTED {
+        return format!("  reached in {length}, which --out saves\n");
+    }
     if let Some(explanation) = &mut saved.explanation {
         // It describes an invariant, which the user has not asked for.
         explanation.statement.clear();
     }
     let found = &saved.counterexample;
     let steps = explained(found, saved.explanation.as_ref(), layout, None);
-    format!(
-        "  reached in {}\n{steps}",
-        counted(found.steps.len(), "step")
-    )
+    format!("  reached in {length}\n{steps}")
 }

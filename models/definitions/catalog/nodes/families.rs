@@ -117,6 +117,7 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Catalog>> {
             .parameter_fn("nodes", |model| model.defaults.len() as u64, set_nodes)
             .parameter_fn("edits", |model| model.clients.len() as u64, set_edits)
             .restriction("all nodes have loaded the catalog at the start, refuse overlapping routes and reused ids, and keep a log of the changes")
+            .restriction("only the walks have the faults Damage and StoreError")
     };
     Precompiled::new("catalog/search", check, Vec::new())
 }
