@@ -16,8 +16,8 @@ use crate::{Console, exit};
 const EXAMPLES: &str = "\
 Examples:
   concord list                       a line for each model
-  concord list counter               a line for each model of one system
   concord prove --list               the proofs, which this subcommand does not list
+  concord list counter               a line for each model of one system
   concord list counter/relay         its bounds, properties and variants
   concord list 'catalog/*' -v        several models in detail";
 

@@ -40,7 +40,7 @@ fn out_saves_a_caught_variant_only_on_request() {
             "check {selection} --out {}",
             directory.path().display()
         ));
-        fs::read_dir(directory).unwrap().count()
+        fs::read_dir(directory.path()).unwrap().count()
     };
     assert_eq!(saved("tank"), 0);
     assert_eq!(saved("tank tank/guarded@no_guard"), 1);

@@ -19,10 +19,13 @@ fn default_output_has_one_line_per_system() {
     let claims = "\
 tank/guarded: capacity=3 tanks=2
   holds within these bounds: 16 states searched
+  properties: never_overflows, gets_water
 pair/a: capacity=3 tanks=1
   holds within these bounds: 4 states searched
+  properties: never_overflows, gets_water
 pair/b: capacity=3 tanks=1
   holds within these bounds: 4 states searched
+  properties: never_overflows, gets_water
 PASS  5 runs, 3 hold, 2 caught in 0.0 s
 ";
     assert_eq!(without_times(&ran.output), format!("{systems}{claims}"));

@@ -118,7 +118,7 @@ fn symmetry_reduces_states_and_keeps_the_verdict() {
 fn invalid_parameters_are_rejected_with_the_reason() {
     for (arguments, why) in [
         ("--bound lamps=3", "one of: switches, pairs"),
-        ("--bound switches=256", "out of range"),
+        ("--bound switches=256", "too large"),
         ("--bound pairs=4", "1 to 3"),
         ("--symmetry", "--safety-only"),
     ] {

@@ -88,11 +88,11 @@ impl<'a> Claim<'a> {
                 _ => format!("  searched within these bounds: {states}"),
             });
         }
-        lines.extend(main_properties([self.run]).map(|names| format!("  properties: {names}")));
         for line in self.method.iter().flat_map(|it| it.lines()) {
             let indent = if line.starts_with(' ') { "" } else { "  " };
             lines.push(format!("{indent}{line}"));
         }
+        lines.extend(main_properties([self.run]).map(|names| format!("  properties: {names}")));
         if !self.restrictions().is_empty() {
             lines.push(format!(
                 "  restrictions: {}",

@@ -278,7 +278,7 @@ pub struct Check {
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     junit: Option<PathBuf>,
 
-    /// Also save the counterexamples of failures in this directory, for `concord rerun`. Those of a caught variant are
+    /// Also save the failures in this directory, for `concord rerun`. The counterexamples of a caught variant are
     /// saved only if you select it with `--faults`, or by a name or a pattern with `@`. An earlier file of the same name with
     /// other steps is moved to `DIR/.replaced`, which `rerun DIR` skips. A symbolic link inside the directory is
     /// replaced or refused, so its target stays unchanged.

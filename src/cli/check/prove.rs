@@ -122,7 +122,7 @@ pub struct Prove {
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     junit: Option<PathBuf>,
 
-    /// Also save the counterexamples of failures in this directory, for `concord rerun`. Those of a caught variant are
+    /// Also save the failures in this directory, for `concord rerun`. The counterexamples of a caught variant are
     /// saved only if you select it with `--faults`, or by a name or a pattern with `@`.
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,

@@ -15,6 +15,7 @@ mod views;
 use concord_checker::engine::{Judgement, Run};
 use concord_search::counterexample::format::{CORRECT, Counterexample};
 use concord_search::counterexample::sequence::Sequence;
+use concord_search::limits::Stop;
 use concord_search::readable::visible_lines;
 use maud::{DOCTYPE, Html, html};
 
@@ -66,7 +67,17 @@ fn has_passed(run: &Run) -> bool {
 
 /// Renders the restrictions and warnings that qualify a run's verdict.
 fn caveats(run: &Run) -> Html {
+    let limit = run
+        .stop
+        .filter(|_| run.judgement() == Judgement::Inconclusive);
+    let limit = limit.map(|stop| match stop {
+        Stop::States => "stopped at the state limit, which --max-states raises",
+        Stop::Time => "stopped at the time limit, which --timeout raises",
+        Stop::Memory => "stopped at the memory limit",
+        Stop::Interrupt => "interrupted",
+    });
     html! {
+        @if let Some(limit) = limit { div { (limit) } }
         @for line in text::caveats(run) {
             // A long list would push the counterexample off the screen.
             @if line.len() > MAX_CAVEAT && let Some((title, list)) = line.split_once(": ") {

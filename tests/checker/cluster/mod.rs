@@ -762,7 +762,16 @@ fn a_path_is_drawn_as_a_sequence_diagram() {
     assert_eq!(count("class='node'"), 2);
     assert_eq!(count("class='message'"), 1);
     // Sent by the third step, delivered by the fourth.
-    assert!(svg.contains("<polyline class='message' points='30,120 42,128 42,150 "));
+    let row = |step: u8| {
+        let (before, _) = drawing.split_once(&format!(">{step}. ")).unwrap();
+        let (_, baseline) = before.rsplit_once(" y='").unwrap();
+        baseline.split('\'').next().unwrap().parse::<u32>().unwrap() - 4
+    };
+    let route = format!("30,{} 42,{} 42,{} ", row(3), row(3) + 8, row(4));
+    assert!(
+        drawing.contains(&format!("<polyline class='message' points='{route}")),
+        "{route} in {svg}"
+    );
     assert_eq!(count("class='answer'"), 1);
     assert_eq!(count("class='fault'"), 1);
     assert_eq!(count("class='start'"), 1);

@@ -53,7 +53,7 @@ fn different_restrictions_are_listed_by_model() {
     let plain = |text: String| text.replace("\u{1b}[2m", "").replace("\u{1b}[0m", "");
     let block = |name, restriction| {
         format!(
-            "{name}: capacity=2 items=2\n  holds within these bounds: 3 states searched\n  restrictions: {restriction}\n"
+            "{name}: capacity=2 items=2\n  holds within these bounds: 3 states searched\n  properties: true\n  restrictions: {restriction}\n"
         )
     };
     let both = block("p", "no loss") + &block("q", "no crash");

@@ -66,7 +66,7 @@ fn only_extreme_amounts_are_refused_and_the_step_says_so() {
     let run = walk(&extreme, 200);
     let last = run.counterexamples[0].steps.last().expect("it has steps");
     assert!(
-        last.text.ends_with(", but the call is refused"),
+        last.text.ends_with(" is refused as an overflow"),
         "{}",
         last.text
     );

@@ -25,7 +25,7 @@ const TRACK: usize = 22;
 /// The distance of a symbol on a lane from the event before it.
 const SYMBOL: usize = 14;
 /// The width that the cross on a lost or damaged message takes.
-const CROSS: usize = 18;
+const CROSS: usize = 22;
 const TOP: usize = 30;
 /// The space between a value and its box.
 const PADDING: usize = 4;
