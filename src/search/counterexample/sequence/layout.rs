@@ -183,6 +183,10 @@ impl<'a> Layout<'a> {
                     messages.extend(layout.message(sequence, mark, row, y, label));
                 }
                 tracks.push(y);
+                // A cross reaches down to where the next label would begin.
+                if matches!(mark.kind, MarkKind::Lost | MarkKind::Damaged) {
+                    y += PADDING;
+                }
             }
             let mut bottom = y + BELOW;
             for value in layout.values(sequence, row, y + BELOW + 1) {
