@@ -246,7 +246,7 @@ impl<P: Pair> Checkable for Lockstep<P> {
             return None;
         };
         let text = run.pair.as_ref()?.describe_step(step);
-        Some(story::step_text(self, run, action.clone(), text))
+        Some(story::step_text(self, run, action, Some(text)))
     }
 
     fn views(&self, run: &Run<P>) -> Vec<(String, String)> {

@@ -35,6 +35,11 @@ pub(crate) trait Replicated: Protocol {
     /// Returns the Merkle store's part of a node's disk.
     fn store(disk: &Self::Disk) -> &Disk<Self::Ids>;
 
+    /// Names a key of the store in counterexamples.
+    fn key_text(key: &<Self::Ids as Ids>::Key) -> String {
+        format!("{key:?}")
+    }
+
     /// Returns whether all replicas run and agree.
     fn converged(cluster: &Cluster<Self>, state: &State<Self>) -> bool;
 }
@@ -157,7 +162,11 @@ fn side_by_side<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> String
         let entry = entry_text(P::store(disk).entries.get(key));
         format!("{entry} at {}", node_name(node))
     });
-    format!("{reads}; the entry {key:?} is {}", joined(entries, ", "))
+    format!(
+        "{reads}; the entry for {} is {}",
+        P::key_text(key),
+        joined(entries, ", ")
+    )
 }
 
 fn entry_text<I: Ids>(entry: Option<&Entry<I>>) -> String {
@@ -226,6 +235,19 @@ pub(crate) fn crash_point<I: Ids>(write: &Write<I>) -> &'static str {
     }
 }
 
+/// Returns the words for a write that follow `crashes after`.
+pub(crate) fn write_text<I: Ids>(write: &Write<I>) -> &'static str {
+    match write {
+        Write::Block(..) => "storing the block",
+        Write::Entry(..) => "writing the block's entry",
+        Write::Processed(_) => "marking the block as merged",
+        Write::Heads { .. } => "updating its heads",
+        Write::Dirty(true) => "setting its dirty flag",
+        Write::Dirty(false) => "clearing its dirty flag",
+        Write::Batch(_) => "merging the block in one atomic write",
+    }
+}
+
 fn wrong_merge<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> Option<String> {
     at_some_node(cluster, state, |_, disk| wrong_entry(P::store(disk)))
 }
@@ -274,10 +296,25 @@ fn wrong_entry<I: Ids>(disk: &Disk<I>) -> Option<String> {
         })
 }
 
-/// Returns a Merkle store in readable form: entries as `value@priority`, and blocks and heads labelled by `name`.
+/// Returns the name and the value of an entry as logs have them.
+pub(crate) fn logged_entry<I: Ids>(key: &I::Key, entry: &Entry<I>) -> (String, Value) {
+    let text = format!("{:?}@{}", entry.value, entry.priority);
+    (format!("{key:?}"), text.into())
+}
+
+/// Returns the name and the value of an entry as counterexamples display them.
+pub(crate) fn displayed_entry<P: Replicated>(
+    key: &<P::Ids as Ids>::Key,
+    entry: &Entry<P::Ids>,
+) -> (String, Value) {
+    (P::key_text(key), entry_text(Some(entry)).into())
+}
+
+/// Returns a Merkle store in readable form. `name` labels its blocks and heads, and `entry` its entries.
 pub(crate) fn readable<I: Ids>(
     disk: &Disk<I>,
     name: impl Fn(&I::Address, &Block<I>) -> String,
+    entry: fn(&I::Key, &Entry<I>) -> (String, Value),
 ) -> Value {
     let named = |address: &I::Address| match disk.blocks.get(address) {
         Some(block) => name(address, block),
@@ -285,10 +322,7 @@ pub(crate) fn readable<I: Ids>(
     };
     let is_merged = |address: &I::Address| disk.processed.contains(address);
     let blocks = || disk.blocks.iter().map(|(address, _)| address);
-    let entries = disk.entries.iter().map(|(key, entry)| {
-        let text = format!("{:?}@{}", entry.value, entry.priority);
-        (format!("{key:?}"), Value::from(text))
-    });
+    let entries = disk.entries.iter().map(|(key, stored)| entry(key, stored));
     let unmerged = blocks().filter(|address| !is_merged(address));
     readable::flagged(readable::parts([
         ("blocks", blocks().map(named).collect()),

@@ -83,7 +83,7 @@ pub(crate) fn mismatch_text(error: &str) -> String {
 
 /// Returns a sentence that contrasts the code's value with the reference's.
 pub(crate) fn contrast(subject: &str, [actual, expected]: [String; 2]) -> String {
-    format!("{subject}: the code has {actual}, but the reference has {expected}")
+    format!("{subject}: expected {expected}, but found {actual}")
 }
 
 #[cfg(test)]
@@ -96,7 +96,7 @@ mod tests {
         let mut expected = actual.clone();
         expected[250] = 7;
         let text = mismatch_text(&mismatch("the list", &actual, &expected));
-        assert!(text.starts_with("the list: the code has …"), "{text}");
+        assert!(text.starts_with("the list: expected …"), "{text}");
         assert!(text.contains('7') && text.len() < 300, "{text}");
     }
 
@@ -110,7 +110,7 @@ mod tests {
         assert_eq!(error.lines().next(), Some("got 1, expected 2"));
         assert_eq!(
             mismatch_text(&error),
-            "the size: the code has 1 MiB, but the reference has 2 MiB"
+            "the size: expected 2 MiB, but found 1 MiB"
         );
     }
 }

@@ -6,7 +6,7 @@
 use std::cell::RefCell;
 use std::fmt::Display;
 
-use concord_search::model::{Mark, MarkKind};
+use concord_search::model::{Checkable, Mark, MarkKind};
 use stateright::Model;
 
 /// The sender, the receiver and the label of a message.
@@ -95,15 +95,15 @@ fn collect<M: Model>(model: &M, state: &M::State, action: M::Action) -> Vec<Even
     EVENTS.take().unwrap_or_default()
 }
 
-/// Returns the text of an action, followed by the [outcomes](outcome) that it has in this state.
-pub(crate) fn step_text<M: Model>(
+/// Returns `text` or else the action's own text, followed by the [outcomes](outcome) that it has in this state.
+pub(crate) fn step_text<M: Checkable>(
     model: &M,
     state: &M::State,
-    action: M::Action,
-    text: String,
+    action: &M::Action,
+    text: Option<String>,
 ) -> String {
-    let mut clauses = vec![text];
-    for event in collect(model, state, action) {
+    let mut clauses = vec![text.unwrap_or_else(|| model.describe(action))];
+    for event in collect(model, state, action.clone()) {
         if let Event::Outcome(clause) = event {
             clauses.push(clause);
         }
@@ -111,7 +111,7 @@ pub(crate) fn step_text<M: Model>(
     clauses.join(", ")
 }
 
-/// Implements [`Checkable::marks`](concord_search::model::Checkable::marks).
+/// Implements [`Checkable::marks`].
 pub(crate) fn marks<M: Model<Action: Clone>>(
     model: &M,
     states: &[M::State],

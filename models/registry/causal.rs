@@ -20,11 +20,12 @@ pub const SYSTEM: System = System {
 };
 
 const PLAIN: &str = "Checks the current core's plain type: three `CausalBuffer`s send, receive in any order, and restart.";
+const FRAMED: &str = "Checks upstream's design with three nodes that keep send and receive logs, and can crash at any write.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let mut models = presets(world::presets());
     models.extend(checking(PLAIN, [buffer::model()]));
-    models.extend(checking_upstream([reference::model()]));
+    models.extend(checking_upstream([FRAMED], [reference::model()]));
     models
 }
 

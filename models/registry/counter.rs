@@ -46,6 +46,11 @@ pub const SYSTEM: System = System {
     ],
 };
 
+const REPLICATED: &str = "Checks upstream's design with two nodes that exchange blocks, under a crash, a loss and a duplicate.";
+const PUBLICATION: &str =
+    "Checks upstream's design with two clients of one node, while an announcement fails.";
+const READS: &str =
+    "Checks upstream's design with a read that overlaps updates and the closing of the store.";
 const CRDT: &str =
     "Checks the current core as a CRDT, whose updates arrive in any order and more than once.";
 const NETWORK: &str = "Checks the current core on a network with handshakes and heartbeats, while a node loses its disk.";
@@ -53,8 +58,8 @@ const PLAIN: &str = "Checks the current core's plain type: three `PnCounters` co
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
-        checking_upstream(reference::clusters()),
-        checking_upstream([reference::reads::model()]),
+        checking_upstream([REPLICATED, PUBLICATION], reference::clusters()),
+        checking_upstream([READS], [reference::reads::model()]),
         checking(CRDT, [crdt::model()]),
         checking(PLAIN, [deltas::model()]),
         presets(world::presets()),

@@ -61,13 +61,14 @@ pub(crate) fn presets<M: Checkable>(
 }
 
 /// Registers models of a reference core, with a caveat that keeps their verdicts from being taken for those of the nodes.
-pub(crate) fn checking_upstream<M: Checkable>(
-    models: impl IntoIterator<Item = Precompiled<M>>,
+pub(crate) fn checking_upstream<M: Checkable, const N: usize>(
+    summaries: [&'static str; N],
+    models: [Precompiled<M>; N],
 ) -> Vec<Box<dyn Subject>> {
     const CAVEAT: &str = "Checks upstream's design, not the code that nodes run.";
-    let named = models.into_iter().map(Named::from);
+    let named = models.into_iter().map(Named::from).zip(summaries);
     named
-        .map(|model| model.with_caveat(CAVEAT).into())
+        .map(|(model, summary)| model.with_summary(summary).with_caveat(CAVEAT).into())
         .collect()
 }
 

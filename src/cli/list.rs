@@ -5,11 +5,13 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 use clap::Args;
-use concord_checker::registry::{ListedModel, ListedProperty, Listing, Origin, Status, Variant};
+use concord_checker::registry::{
+    ListedModel, ListedProperty, Listing, Origin, Status, Subject, Variant,
+};
 use concord_search::model::FairKinds;
 
 use crate::options::Format;
-use crate::registry::{Registry, Which};
+use crate::registry::{Registry, Selected, Which};
 use crate::text::{self, BOLD, DIM, WIDTH, WRITABLE};
 use crate::{Console, exit};
 
@@ -43,13 +45,23 @@ pub(crate) struct List {
 impl List {
     /// Runs the subcommand.
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        if self.format == Format::Human && !self.verbose && !self.names_one_model(registry)? {
-            console.print(self.lines(registry, console.width)?)?;
+        let selected = if self.names.is_empty() {
+            None
+        } else {
+            Some(registry.select(&self.names, Which::All)?)
+        };
+        let is_one_model = selected.as_ref().is_some_and(|all| all.len() == 1);
+        if self.format == Format::Human && !self.verbose && !is_one_model {
+            let subjects = match selected {
+                Some(selected) => selected.into_iter().map(|it| it.subject).collect(),
+                None => Vec::from_iter(registry.subjects()),
+            };
+            console.print(lines(&subjects, console.width))?;
             return Ok(exit::HOLDS);
         }
         let mut listing = registry.listing();
-        if !self.names.is_empty() {
-            self.select(registry, &mut listing)?;
+        if let Some(selected) = &selected {
+            self.select(selected, &mut listing);
         }
         match self.format {
             Format::Json => console.print_document(&listing)?,
@@ -61,29 +73,8 @@ impl List {
         Ok(exit::HOLDS)
     }
 
-    fn names_one_model(&self, registry: &Registry) -> Result<bool> {
-        Ok(!self.names.is_empty() && registry.select(&self.names, Which::All)?.len() == 1)
-    }
-
-    /// Returns the name and the summary of each model.
-    fn lines(&self, registry: &Registry, terminal: Option<usize>) -> Result<String> {
-        let mut subjects = Vec::from_iter(registry.subjects());
-        if !self.names.is_empty() {
-            let selected = registry.select(&self.names, Which::All)?;
-            subjects = selected.into_iter().map(|it| it.subject).collect();
-        }
-        let widths = subjects.iter().map(|it| it.name().chars().count());
-        let width = widths.max().unwrap_or(0);
-        let lines = subjects.iter().map(|subject| {
-            let line = format!("{:width$}  {}", subject.name(), subject.summary());
-            text::wrap(line.trim_end(), width + 2, terminal) + "\n"
-        });
-        Ok(lines.collect())
-    }
-
     /// Keeps only the named entries. For a variant, also keeps the properties that it violates.
-    fn select(&self, registry: &Registry, listing: &mut Listing) -> Result<()> {
-        let selected = registry.select(&self.names, Which::All)?;
+    fn select(&self, selected: &[Selected], listing: &mut Listing) {
         for system in &mut listing.systems {
             system.models.retain_mut(|model| {
                 let mut selected = selected.iter();
@@ -110,8 +101,18 @@ impl List {
             }
         }
         listing.systems.retain(|system| !system.models.is_empty());
-        Ok(())
     }
+}
+
+/// Returns the name and the summary of each model.
+fn lines(subjects: &[Box<dyn Subject>], terminal: Option<usize>) -> String {
+    let widths = subjects.iter().map(|it| it.name().chars().count());
+    let width = widths.max().unwrap_or(0);
+    let lines = subjects.iter().map(|subject| {
+        let line = format!("{:width$}  {}", subject.name(), subject.summary());
+        text::wrap(line.trim_end(), width + 2, terminal) + "\n"
+    });
+    lines.collect()
 }
 
 fn human(
@@ -153,12 +154,10 @@ fn write_model(
     terminal: Option<usize>,
 ) -> std::fmt::Result {
     writeln!(out, "\n  {BOLD}{}{BOLD:#}", model.name)?;
-    if !summary.is_empty() {
-        writeln!(
-            out,
-            "{}",
-            text::wrap(&format!("    {summary}"), 4, terminal)
-        )?;
+    for line in [summary, model.caveat.unwrap_or_default()] {
+        if !line.is_empty() {
+            writeln!(out, "{}", text::wrap(&format!("    {line}"), 4, terminal))?;
+        }
     }
     for budget in ["quick", "full"] {
         let bounds = text::bounds(

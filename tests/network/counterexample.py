@@ -11,14 +11,14 @@ from server import Json, with_tuples
 NANOS_PER_TICK = 1_000_000
 
 # A walk lists the choices of a step in its text.
-STEP = re.compile(
-    r"(.*?)(?:, choosing (\[.*\]))?(?:, cut short: (\w+)(?:, unsent outputs ([\d ]+))?)?"
-)
+STEP = re.compile(r"(.*?)(?:, choosing (\[.*\]))?(?:, and \w (crashes|loses its disk).*)?")
+# Equal outputs have equal texts, so only a step's action tells which of them are unsent.
+UNSENT = re.compile(r"unsent outputs ([\d ]+)")
 WALK_TIME = re.compile(r" \(at [^)]*\)")
 CHOICE = re.compile(r"choose (\d+) at (\w)")
 MESSAGE = re.compile(r"(deliver|duplicate|lose|drop) (.*) (\w) -> (\w)(?:, copy \d+)?")
 LOCAL = re.compile(r"(first start|timer|call) ?(.*) at (\w)")
-LIFECYCLE = re.compile(r"(start|crash|lose_data) (\w)")
+LIFECYCLE = re.compile(r"(start|crash|erase the disk of) (\w)")
 PARTITION = re.compile(r"partition (.*) (<?)-/-> (.*)")
 SEGMENT = re.compile(
     r"(deliver|lose|drop) (.*) (\w) -> (\w) on (\w)(\d+)(?:, and all that follows)?"
@@ -26,7 +26,12 @@ SEGMENT = re.compile(
 CONTROL_SEGMENT = re.compile(r"<(connect|connected|end|reset)(?: to port (\d+))?>")
 END = re.compile(r"(break|reset|hangup) connection (\w)(\d+) at (\w)")
 
-VERBS = {"deliver": "delivery", "lose": "loss", "start": "restart", "lose_data": "data loss"}
+VERBS = {
+    "deliver": "delivery",
+    "lose": "loss",
+    "start": "restart",
+    "erase the disk of": "data loss",
+}
 CONNECTION_VERBS = {
     "drop": "queue drop",
     "lose": "queue drop as a loss",
@@ -134,11 +139,12 @@ def parse_action(text: str) -> SavedStep:
     raise ValueError(f"unknown step {text!r}")
 
 
-def append_step(steps: list[SavedStep], text: str, time: int | None) -> None:
+def append_step(steps: list[SavedStep], saved: Json, time: int | None) -> None:
     """Appends a step, or adds a random choice to the last one."""
+    text = saved["text"]
     parts = STEP.fullmatch(WALK_TIME.sub("", text))
     assert parts, "the pattern matches any line"
-    action, choices, point, unsent = parts.groups()
+    action, choices, interruption = parts.groups()
     if choice := CHOICE.fullmatch(action):
         me = number_of(choice[2])
         # Only the choice of a first start follows no step of its node.
@@ -152,31 +158,32 @@ def append_step(steps: list[SavedStep], text: str, time: int | None) -> None:
         step = replace(parse_action(action), text=text, time=time)
     if choices:
         step = replace(step, move=step.move._replace(choices=parse_body(choices)))
-    if point:
-        fault = "data loss" if point == "lose_data" else "crash"
-        outputs = tuple(int(number) - 1 for number in (unsent or "").split())
+    if interruption:
+        fault = "crash" if interruption == "crashes" else "data loss"
+        unsent = UNSENT.search(json.dumps(saved["action"]))
+        outputs = tuple(int(number) - 1 for number in unsent[1].split()) if unsent else ()
         step = replace(step, move=step.move._replace(fault=fault, unsent=outputs))
     steps.append(step)
 
 
 def parse(file: Json) -> Counterexample:
-    texts = [step["text"] for step in file["steps"]]
+    saved = list(file["steps"])
     times = [step.get("time") for step in file["explanation"]["steps"]]
-    if texts[-1:] == ["stuttering"]:
-        del texts[-1], times[-1]
+    if saved and saved[-1]["text"] == "stuttering":
+        del saved[-1], times[-1]
     stem_length = file.get("cycle_start")
     if stem_length is None:
-        stem_length = len(texts)
+        stem_length = len(saved)
     # A cycle can begin between a step and its choice. It is rotated to begin at a whole step.
-    while stem_length < len(texts) and CHOICE.match(texts[stem_length]):
-        texts.append(texts[stem_length])
+    while stem_length < len(saved) and CHOICE.match(saved[stem_length]["text"]):
+        saved.append(saved[stem_length])
         times.append(None)
         stem_length += 1
 
     steps: list[SavedStep] = []
     cycle_start = 0
-    for index, (text, time) in enumerate(zip(texts, times, strict=True)):
-        append_step(steps, text, time)
+    for index, (written, time) in enumerate(zip(saved, times, strict=True)):
+        append_step(steps, written, time)
         if index < stem_length:
             cycle_start = len(steps)
     starts = {step.move.subject: step for step in steps if step.move.verb == "first start"}

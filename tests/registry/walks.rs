@@ -50,6 +50,12 @@ fn findings_of_walks_rerun_only_on_their_variants() {
                 "",
                 "{variant}"
             );
+            for step in &found.steps {
+                let is_choice = ["the next ", "later "]
+                    .iter()
+                    .any(|it| step.text.starts_with(it));
+                assert!(!is_choice, "{variant}: {}", step.text);
+            }
             let correct = Counterexample {
                 variant: "correct".to_owned(),
                 ..read

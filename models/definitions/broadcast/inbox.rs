@@ -21,11 +21,10 @@ use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::narration::{self, QUEUE};
 use super::scenarios::TWO;
+use super::{QUEUE, narration};
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::story;
-use crate::violation::joined;
 
 /// Returns the model `broadcast/inbox`.
 #[inline]
@@ -359,6 +358,17 @@ impl Shell {
     }
 }
 
+impl Calls {
+    /// Returns a new inbox after the calls so far.
+    fn shell(&self) -> Shell {
+        let mut shell = Shell::new();
+        for action in &self.past {
+            shell.apply(*action, self.keeps_futures);
+        }
+        shell
+    }
+}
+
 impl Pair for Calls {
     type Strategies = bool;
     type Action = Action;
@@ -436,10 +446,7 @@ impl Pair for Calls {
     }
 
     fn step(&mut self, action: Action) -> Comparison {
-        let mut shell = Shell::new();
-        for action in &self.past {
-            shell.apply(*action, self.keeps_futures);
-        }
+        let mut shell = self.shell();
         // With another queue than the reference's, `blocking_take` might never return.
         shell.compare_queue(&self.reference)?;
         self.past.push(action);
@@ -497,14 +504,9 @@ impl Pair for Calls {
     }
 
     fn views(&self) -> Vec<(String, String)> {
-        let reference = &self.reference;
-        let messages = reference.queue.iter().map(|(message, _)| message);
-        let mut queue = format!("[{}]", joined(messages, ", "));
-        if reference.is_cancelled {
-            queue += ", cancelled";
-        }
-        let mut views = vec![(QUEUE.to_owned(), queue)];
-        for (task, is_waiting) in reference.is_waiting.into_iter().enumerate() {
+        let shell = self.shell();
+        let mut views = vec![shell.broadcaster.inbox().inspect(narration::queue_view)];
+        for (task, is_waiting) in self.reference.is_waiting.into_iter().enumerate() {
             let state = if is_waiting { "waiting" } else { "idle" };
             views.push((format!("task {task}"), state.to_owned()));
         }

@@ -37,6 +37,9 @@ use variants::{dropped_with_room, unfair};
 pub use scenarios::{Call, Returned};
 pub use threads::{Action, End, Process, Program, Publications, Thread, Threads};
 
+/// The name of the queue's lane and view.
+pub(crate) const QUEUE: &str = "queue";
+
 /// Returns the models of concurrent calls, one for each capacity of the queue.
 pub fn capacities() -> [Precompiled<impl Checkable>; 3] {
     let model = |name, build: fn(Budget) -> Threads, variants| {

@@ -8,11 +8,9 @@ use concord_broadcast::{Channel, Counts, Dequeued, Receipt, Stop};
 use concord_search::model::MarkKind;
 use concord_search::readable::counted;
 
+use super::QUEUE;
 use crate::story;
 use crate::violation::joined;
-
-/// The name of the queue's lane and view.
-pub(super) const QUEUE: &str = "queue";
 
 /// Returns the view of a queue, such as `[1, 2], full`.
 pub(super) fn queue_view<M: Display>(channel: &Channel<M>) -> (String, String) {
@@ -143,10 +141,9 @@ pub(super) fn output_text<M: Display>(output: &Output<M>) -> String {
     }
 }
 
-/// Reports the events and the outcomes of a thread's step, which has changed the channel of the lane `queue`.
+/// Reports the events and the outcomes of a thread's step.
 pub(super) fn report<M: Display>(
     thread: &str,
-    queue: &str,
     [before, after]: [&Channel<M>; 2],
     outputs: &[Output<M>],
 ) {
@@ -156,16 +153,16 @@ pub(super) fn report<M: Display>(
         match output {
             Output::Removed(_, message) => {
                 story::outcome(&format_args!("and drops message {message}"));
-                arrows.push((MarkKind::Message, thread, queue, format!("drop {message}")));
+                arrows.push((MarkKind::Message, thread, QUEUE, format!("drop {message}")));
                 remaining = remaining.saturating_sub(1);
             }
             Output::Taken(_, Ok(taken)) => {
                 story::outcome(&format_args!("and takes {}", taken_text(taken)));
-                arrows.push((MarkKind::Message, queue, thread, taken_text(taken)));
+                arrows.push((MarkKind::Message, QUEUE, thread, taken_text(taken)));
             }
             Output::Taken(_, Err(Stop::Ended)) => {
                 story::outcome(&"and reports the end");
-                arrows.push((MarkKind::Message, queue, thread, "end".to_owned()));
+                arrows.push((MarkKind::Message, QUEUE, thread, "end".to_owned()));
             }
             Output::Blocked(_) | Output::Undecided(_) | Output::Aborted(_) => {
                 story::outcome(&format_args!("but {}", output_text(output)));
@@ -174,7 +171,7 @@ pub(super) fn report<M: Display>(
         }
     }
     // These effects have no output.
-    let mut to_queue = |kind, label: &str| arrows.push((kind, thread, queue, label.to_owned()));
+    let mut to_queue = |kind, label: &str| arrows.push((kind, thread, QUEUE, label.to_owned()));
     if let Some(message) = after.pending().nth(remaining) {
         story::outcome(&format_args!("and appends message {message}"));
         to_queue(MarkKind::Message, &format!("append {message}"));

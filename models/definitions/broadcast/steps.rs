@@ -17,7 +17,7 @@ use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::narration::{self, QUEUE};
+use super::narration;
 use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::story;
@@ -248,7 +248,7 @@ impl Steps {
         }
         if let Some(before) = before {
             let channels = [before.channel(), self.core.channel()];
-            narration::report(&format!("thread {call}"), QUEUE, channels, &outputs);
+            narration::report(&format!("thread {call}"), channels, &outputs);
             if before == self.core && outputs.is_empty() {
                 story::outcome(&"which has no effect");
             }

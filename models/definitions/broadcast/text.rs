@@ -6,11 +6,11 @@ use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Lane, Mark};
 use concord_search::readable;
 use serde_json::Value;
 
-use super::narration::{self, QUEUE};
 use super::oracle::{self, Fate};
 use super::properties;
 use super::scenarios::Call;
 use super::threads::{Action, End, Process, Threads};
+use super::{QUEUE, narration};
 use crate::story;
 
 const KINDS: [&str; 10] = [
@@ -110,7 +110,7 @@ impl Checkable for Threads {
         {
             text += &format!(" with message {message}");
         }
-        Some(story::step_text(self, process, *action, text))
+        Some(story::step_text(self, process, action, Some(text)))
     }
 
     /// A thread gets its lane with its first step, because most take none in a counterexample.

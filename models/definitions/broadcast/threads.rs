@@ -17,7 +17,7 @@ use crate::rounds::Rounds;
 use crate::story;
 
 use super::history::History;
-use super::narration::{self, QUEUE};
+use super::narration;
 use super::scenarios::{Call, Returned};
 use super::state::State;
 use super::variants::drop_with_room;
@@ -265,7 +265,7 @@ impl Threads {
         process.core.apply(input, &mut outputs);
         if story::is_told() {
             let channels = [last.channel(), process.core.channel()];
-            narration::report(self.name(thread), QUEUE, channels, &outputs);
+            narration::report(self.name(thread), channels, &outputs);
         }
         let mut history = std::mem::take(&mut process.history);
         let message = |call| self.message(process, call);

@@ -225,9 +225,12 @@ impl Pair for Tables {
         });
         for id in new_ids.into_iter().flatten() {
             let largest = self.largest_id;
-            let id_text = |is_new: &bool| match is_new {
-                true => format!("an id above #{largest}, the largest so far"),
-                false => format!("#{id}"),
+            let id_text = |is_new: &bool| {
+                if *is_new {
+                    format!("an id above #{largest}, the largest so far")
+                } else {
+                    format!("#{id}")
+                }
             };
             compare!("the id of the new route", id > largest, true, id_text);
             self.largest_id = id;

@@ -132,14 +132,15 @@ impl Member {
             let is_delivered = self.delivered.contains(&message);
             let subject = || {
                 format!(
-                    "whether {name} has delivered message {message}, whose id is {}",
+                    "message {message} at {name}, whose id is {}",
                     id_text(stamped.id())
                 )
             };
             compare!(
                 subject(),
                 self.buffer.has_delivered(stamped.id()),
-                is_delivered
+                is_delivered,
+                |it: &bool| format!("it {}", ["undelivered", "delivered"][usize::from(*it)])
             );
             clock[stamped.id().member.index()] += u64::from(is_delivered);
         }

@@ -291,7 +291,7 @@ fn foreign_entry(_: &Cluster, state: &GlobalState) -> Option<String> {
             let expected = oracle::sum(&machine.disk().store, stat, id);
             (sum != Ok(expected)).then(|| {
                 format!(
-                    "{} has entries that add up to {expected} {}, but reads {}",
+                    "{} should read the sum of its entries, {expected}, as the {}, but reads {}",
                     node_name(node),
                     counter_text((stat, id)),
                     count_text(sum)

@@ -17,7 +17,7 @@ use concord_stats::{Failure, Op, Returns, Stat};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::merkle::{count_text, fallen_entries};
+use crate::merkle::{count_text, displayed_entry, fallen_entries, logged_entry};
 use crate::predicates::writes;
 use crate::violation::joined;
 
@@ -337,7 +337,8 @@ impl Protocol for Stats {
     }
 
     fn readable_disk(&self, disk: &Disk<Small>) -> Value {
-        let store = crate::merkle::readable(&disk.store, |_, block| write_text(block));
+        let store =
+            crate::merkle::readable(&disk.store, |_, block| write_text(block), logged_entry);
         readable::parts([("local", changing(&disk.local)), ("store", store)])
     }
 
@@ -351,9 +352,13 @@ impl Protocol for Stats {
     }
 
     fn displayed_disk(&self, disk: &Disk<Small>) -> Value {
-        let store = crate::merkle::readable(&disk.store, |address, block| {
-            format!("{} ({})", block_text(address), write_text(block))
-        });
+        let name = |address: &_, block: &Block<Small>| {
+            let Block {
+                key, value, height, ..
+            } = block;
+            format!("{} ({key:?}={value}, height {height})", block_text(address))
+        };
+        let store = crate::merkle::readable(&disk.store, name, displayed_entry::<Self>);
         let local = display::local(&disk.local);
         readable::parts([("local", local), ("store", store)])
     }
@@ -408,6 +413,14 @@ impl Protocol for Stats {
 
     fn query_text(&self, query: &u64) -> String {
         format!("block {}", block_text(query))
+    }
+
+    fn write_text(&self, write: &Write<Small>) -> String {
+        match write {
+            Write::Local(_) => "committing its local records",
+            Write::Store(write) => crate::merkle::write_text(write),
+        }
+        .to_owned()
     }
 
     fn call_text(&self, call: &Call) -> String {

@@ -22,8 +22,11 @@ pub use readings::*;
 /// `R` is the subject's reading, such as [`Counter`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct View<R> {
-    /// The nodes, which counterexamples call a, b, c and so on. Their number is fixed within one execution.
+    /// The nodes, which counterexamples call a, b, c and so on, or `queue` for the broadcaster. Their number is fixed
+    /// within one execution.
     pub nodes: Vec<Node<R>>,
+    /// The name of a subject's only node, which replaces its letter.
+    name: Option<&'static str>,
     in_flight: Vec<Message>,
     is_connected: bool,
     counts: Counts,
@@ -305,6 +308,7 @@ impl<R: Reading> View<R> {
     pub(crate) fn of<M: Observable<Reading = R>>(model: &M, state: &M::State) -> Self {
         let mut view = View {
             nodes: Vec::new(),
+            name: None,
             in_flight: Vec::new(),
             is_connected: true,
             counts: Counts::default(),
@@ -347,10 +351,16 @@ impl<R: Reading> View<R> {
         }
     }
 
+    /// Returns each node with its name in counterexamples.
+    fn named(&self) -> impl Iterator<Item = (String, &Node<R>)> {
+        let name = |index| self.name.map_or_else(|| letter(index).into(), String::from);
+        (0..).map(name).zip(&self.nodes)
+    }
+
     /// Returns a lane of a sequence diagram for each node.
     pub(crate) fn lanes(&self) -> Vec<Lane> {
-        let lanes = (0..).zip(&self.nodes).map(|(index, node)| Lane {
-            name: letter(index).to_string(),
+        let lanes = self.named().map(|(name, node)| Lane {
+            name,
             runs: node.is_running(),
         });
         lanes.collect()
@@ -358,9 +368,9 @@ impl<R: Reading> View<R> {
 
     /// Returns the name of each running node with its reading as text.
     pub(crate) fn texts(&self) -> Vec<(String, String)> {
-        let running = (0..).zip(&self.nodes).filter(|(_, node)| node.is_running());
+        let running = self.named().filter(|(_, node)| node.is_running());
         running
-            .map(|(index, node)| (letter(index).to_string(), node.to_string()))
+            .map(|(name, node)| (name, node.to_string()))
             .collect()
     }
 }

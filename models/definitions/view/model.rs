@@ -8,9 +8,8 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 
 use concord_checker::Check;
-use concord_checker::cluster::letter;
 use concord_checker::extension::CheckExtension as _;
-use concord_search::model::{Bound, Bounds, Checkable, Claim, Lane, Mark};
+use concord_search::model::{Bound, Bounds, Checkable, Claim, Lane, Mark, ModelExtension};
 use concord_search::panics::catch_panic;
 use concord_search::restriction::Restriction;
 use serde::{Serialize, Serializer};
@@ -72,6 +71,8 @@ impl<R> Property<R> {
 pub struct Properties<R> {
     pub all: Vec<Property<R>>,
     pub excluded: Vec<Event>,
+    /// The faults that the last choice of faults has left out.
+    pub unchosen: Vec<Event>,
     pub excludes_faults: bool,
     /// The assumptions of the liveness properties, as a sentence without its full stop.
     pub fairness: &'static str,
@@ -95,18 +96,26 @@ impl<R> Properties<R> {
         values
     }
 
+    fn named_exclusions(&self) -> impl Iterator<Item = Event> {
+        let unchosen = self
+            .unchosen
+            .iter()
+            .filter(|it| !self.excluded.contains(it));
+        self.excluded.iter().chain(unchosen).copied()
+    }
+
     fn has_exclusions(&self) -> bool {
-        self.excludes_faults || !self.excluded.is_empty()
+        self.excludes_faults || self.named_exclusions().next().is_some()
     }
 
     /// Returns whether the user has removed an event.
     pub fn excludes(&self, event: Event) -> bool {
-        self.excludes_faults && event.is_fault() || self.excluded.contains(&event)
+        self.excludes_faults && event.is_fault() || self.named_exclusions().any(|it| it == event)
     }
 
     /// Returns the restriction that names the excluded events, if there are any.
     pub fn exclusion(&self) -> Option<Restriction> {
-        let events = self.excluded.iter().map(|event| format!("{event:?}"));
+        let events = self.named_exclusions().map(|event| format!("{event:?}"));
         let faults = self.excludes_faults.then(|| "fault".to_owned());
         let names = joined(events.chain(faults), " or ");
         self.has_exclusions()
@@ -183,8 +192,8 @@ fn explanation<S, R: Reading>(states: &[State<S, R>], own: Option<&Explainer<R>>
         after.past = Past::Previous(Arc::clone(before));
     }
     let mut lines = Vec::from_iter(own.map(|explain| explain(&after)));
-    for (index, (before, after)) in (0..).zip(before.nodes.iter().zip(&after.nodes)) {
-        let mut line = format!("{}: {}", letter(index), after.text());
+    for (before, (name, after)) in before.nodes.iter().zip(after.named()) {
+        let mut line = format!("{name}: {}", after.text());
         if before.reading.to_string() != after.reading.to_string() {
             line += &format!(", previously {}", before.reading);
         }
@@ -347,8 +356,8 @@ impl<M: Observable> Checkable for Observed<M> {
 
     fn displayed(&self, state: &Self::State) -> Value {
         let mut displayed = self.inner.displayed(&state.inner);
-        for (index, node) in (0..).zip(&state.view.nodes) {
-            displayed[format!("view of {}", letter(index))] = node.to_string().into();
+        for (name, node) in state.view.named() {
+            displayed[format!("view of {name}")] = node.to_string().into();
         }
         displayed[FAULTS] = json!(state.view.involved.as_slice());
         displayed
@@ -369,5 +378,19 @@ impl<M: Observable> Checkable for Observed<M> {
     fn claims(&self) -> Vec<Claim<Self>> {
         // The properties are closures, so `check` adds them.
         Vec::new()
+    }
+
+    fn extension(&self) -> &impl ModelExtension<Self> {
+        self
+    }
+}
+
+impl<M: Observable> ModelExtension<Self> for Observed<M> {
+    fn split(&self, action: &M::Action) -> Vec<M::Action> {
+        self.inner.extension().split(action)
+    }
+
+    fn join(&self, first: &M::Action, second: &M::Action) -> Option<M::Action> {
+        self.inner.extension().join(first, second)
     }
 }

@@ -7,6 +7,7 @@ mod model;
 pub(crate) mod preset;
 #[cfg(feature = "all")]
 pub(crate) mod sequences;
+mod step;
 pub mod walks;
 
 use std::fmt::{Debug, Display};
@@ -42,6 +43,12 @@ pub(crate) trait World: Clone + Eq + Hash + Send + Sync + 'static {
 
     /// Returns the weakly fair group of an action within its kind, such as its link. Calls and faults have none.
     fn fair_group(action: &Self::Action) -> Option<u32>;
+
+    /// Returns whether an action only chooses the arguments or the node of later ones. Such choices keep the list of a
+    /// walk's actions short, and counterexamples do not show them.
+    fn is_choice(_action: &Self::Action) -> bool {
+        false
+    }
 
     /// Takes an enabled action, checks the invariants that it can affect, and reports its events to the
     /// [`story`](crate::story).

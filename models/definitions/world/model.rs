@@ -1,16 +1,18 @@
 //! The model of a world, whose schedule is that of the walks or of a preset.
 
+use std::borrow::Cow;
 use std::fmt::{self, Debug};
 
 use concord_checker::Check;
 use concord_checker::extension::CheckExtension as _;
-use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Lane, Mark};
+use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Lane, Mark, ModelExtension};
 use concord_search::restriction::Restriction;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 use stateright::Model;
 
 use super::preset::Progress;
+use super::step::Step;
 use super::{Requirement, Setup, Violation, Witnessed, World};
 use crate::comparisons::Agreement;
 use crate::story;
@@ -100,6 +102,16 @@ impl<W: World> Explored<W> {
         }
         check
     }
+
+    /// Returns the state after a step's choices, in which its action is taken.
+    fn prepared<'a>(&self, state: &'a State<W>, step: &Step<W::Action>) -> Cow<'a, State<W>> {
+        let mut state = Cow::Borrowed(state);
+        for choice in step.choices() {
+            self.schedule
+                .step(&self.setup, state.to_mut(), choice.clone());
+        }
+        state
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -166,21 +178,24 @@ impl<W: World> Serialize for State<W> {
 
 impl<W: World> Model for Explored<W> {
     type State = State<W>;
-    type Action = W::Action;
+    type Action = Step<W::Action>;
 
     fn init_states(&self) -> Vec<State<W>> {
         self.schedule.initial(&self.setup)
     }
 
-    fn actions(&self, state: &State<W>, actions: &mut Vec<W::Action>) {
+    fn actions(&self, state: &State<W>, steps: &mut Vec<Self::Action>) {
         if !state.has_ended() {
-            self.schedule.actions(&self.setup, state, actions);
+            let mut actions = Vec::with_capacity(steps.capacity());
+            self.schedule.actions(&self.setup, state, &mut actions);
+            steps.extend(actions.into_iter().map(Step::Plain));
         }
     }
 
-    fn next_state(&self, last: &State<W>, action: W::Action) -> Option<State<W>> {
-        let mut next = last.clone();
-        self.schedule.step(&self.setup, &mut next, action);
+    fn next_state(&self, last: &State<W>, step: Self::Action) -> Option<State<W>> {
+        let mut next = self.prepared(last, &step).into_owned();
+        self.schedule
+            .step(&self.setup, &mut next, step.action().clone());
         Some(next)
     }
 }
@@ -200,8 +215,8 @@ impl<W: World> Checkable for Explored<W> {
         self.schedule.kinds(&self.setup)
     }
 
-    fn kind_of(&self, action: &W::Action) -> &'static str {
-        W::kind(action)
+    fn kind_of(&self, step: &Self::Action) -> &'static str {
+        W::kind(step.action())
     }
 
     fn is_optional(&self, _: &str) -> bool {
@@ -223,14 +238,13 @@ impl<W: World> Checkable for Explored<W> {
         restrictions.into_iter().map(Into::into).collect()
     }
 
-    fn describe(&self, action: &W::Action) -> String {
-        action.to_string()
+    fn describe(&self, step: &Self::Action) -> String {
+        step.action().to_string()
     }
 
-    fn describe_step(&self, state: &State<W>, action: &W::Action) -> Option<String> {
-        let text = state.world.describe(action);
-        let text = text.unwrap_or_else(|| action.to_string());
-        Some(story::step_text(self, state, action.clone(), text))
+    fn describe_step(&self, state: &State<W>, step: &Self::Action) -> Option<String> {
+        let text = self.prepared(state, step).world.describe(step.action());
+        Some(story::step_text(self, state, step, text))
     }
 
     fn readable(&self, state: &State<W>) -> Value {
@@ -241,8 +255,8 @@ impl<W: World> Checkable for Explored<W> {
         View::of(self, initial).lanes()
     }
 
-    fn marks(&self, states: &[State<W>], actions: &[W::Action]) -> Vec<Vec<Mark>> {
-        story::marks(self, states, actions)
+    fn marks(&self, states: &[State<W>], steps: &[Self::Action]) -> Vec<Vec<Mark>> {
+        story::marks(self, states, steps)
     }
 
     fn views(&self, state: &State<W>) -> Vec<(String, String)> {
@@ -252,6 +266,26 @@ impl<W: World> Checkable for Explored<W> {
     fn claims(&self) -> Vec<Claim<Self>> {
         // The properties capture their names, so `check` adds them as closures.
         Vec::new()
+    }
+
+    fn extension(&self) -> &impl ModelExtension<Self> {
+        self
+    }
+}
+
+impl<W: World> ModelExtension<Self> for Explored<W> {
+    fn split(&self, step: &Step<W::Action>) -> Vec<Step<W::Action>> {
+        match step {
+            Step::Plain(_) => Vec::new(),
+            Step::Prepared { .. } => step.parts().map(Step::Plain).collect(),
+        }
+    }
+
+    fn join(&self, first: &Step<W::Action>, second: &Step<W::Action>) -> Option<Step<W::Action>> {
+        W::is_choice(first.action()).then(|| Step::Prepared {
+            choices: Vec::from_iter(first.parts().chain(second.choices().iter().cloned())),
+            action: second.action().clone(),
+        })
     }
 }
 
@@ -267,12 +301,13 @@ impl<W: World> Observable for Explored<W> {
         }
     }
 
-    fn events(&self, state: &State<W>, action: &W::Action, events: &mut Events) {
-        state.world.events(action, events);
+    fn events(&self, state: &State<W>, step: &Self::Action, events: &mut Events) {
+        let state = self.prepared(state, step);
+        state.world.events(step.action(), events);
     }
 
-    fn fair_group(&self, action: &W::Action) -> Option<(u64, &'static str)> {
-        self.schedule.fair_group(action)
+    fn fair_group(&self, step: &Self::Action) -> Option<(u64, &'static str)> {
+        self.schedule.fair_group(step.action())
     }
 
     fn violation(&self, state: &State<W>) -> Option<String> {

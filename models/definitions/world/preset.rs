@@ -239,6 +239,16 @@ impl<W: Searched> Preset<W> {
     }
 }
 
+impl Setup {
+    /// Returns the sentence that tells users that a fault with one of these budgets includes a call, if it can occur.
+    pub(crate) fn further_calls(&self, budgets: &[&str], fault: &str) -> Option<String> {
+        let mut budgets = budgets.iter().chain(&COMMON[FAULTS..=EVENTS]);
+        let can_occur = budgets.any(|budget| self.size::<u8>(budget) > 0);
+        (self.is_observed && can_occur)
+            .then(|| format!("{fault} can include a call beyond the bound `calls`"))
+    }
+}
+
 fn default_step<W: Searched>(world: &W, is_coarse: bool) -> Option<W::Action> {
     let mut steps = Vec::new();
     world.protocol(is_coarse, &mut steps);

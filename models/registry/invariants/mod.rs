@@ -37,6 +37,7 @@ pub use weakest::{FaultRow, FaultTable, SearchedCluster, Tolerance};
 
 /// The budget that any kind of fault can spend.
 const ANY_FAULT: &str = "faults";
+const BACKUPS: &str = "backups";
 
 /// The maximum number of states of each search of [`Invariants::weakest`].
 const TABLE_STATES: usize = 30_000;
@@ -69,6 +70,7 @@ impl<R: Reading> Invariants<R> {
             properties: Properties {
                 all: Vec::new(),
                 excluded: Vec::new(),
+                unchosen: Vec::new(),
                 excludes_faults: false,
                 fairness: subject.fairness,
             },
@@ -175,13 +177,16 @@ impl<R: Reading> Invariants<R> {
         self
     }
 
-    /// Rules out all faults except these. The search then takes any one of them, in place of its usual faults, and the
-    /// bound `faults` allows more. The catalog's search takes one of each.
+    /// Rules out all faults except these, in place of an earlier choice.
+    ///
+    /// The search then takes any one of them, in place of its usual faults, and the bound `faults` allows more. If
+    /// [`Invariants::bound`] sets the budget of one of them, such as `crashes`, that is its limit, and the search takes
+    /// each other one once. The catalog's search always takes one of each.
     pub fn only_faults(mut self, allowed: impl IntoIterator<Item = Event>) -> Self {
         let allowed = Vec::from_iter(allowed);
         let all = self.subject.faults.iter().map(|(event, _)| *event);
         let others = all.filter(|event| event.is_fault() && !allowed.contains(event));
-        self.properties.excluded.extend(others);
+        self.properties.unchosen = others.collect();
         self.chosen = Some(allowed);
         self
     }
@@ -247,18 +252,28 @@ impl<R: Reading> Invariants<R> {
         let is_chosen = |event: &Event| {
             self.chosen.iter().flatten().any(|it| it == event) && !self.properties.excludes(*event)
         };
-        for (_, budgets) in self
+        let chosen = self
             .subject
             .faults
             .iter()
-            .filter(|(event, _)| is_chosen(event))
-        {
+            .filter(|(event, _)| is_chosen(event));
+        let is_limited = |budgets: &[&str]| {
+            let mut set = self.bounds.iter().map(|(name, _)| name);
+            set.any(|name| budgets.contains(name) && *name != BACKUPS)
+        };
+        // Any fault can spend the common budget, and would so exceed a limit of its own.
+        let is_shared = has_common_budget && !chosen.clone().any(|(_, it)| is_limited(it));
+        for (_, budgets) in chosen {
             for budget in *budgets {
+                let mut needs = self.subject.needs.iter();
+                let is_idle =
+                    needs.any(|(own, other, _)| own == budget && !budgets.contains(other));
+                let takes_one = !is_shared && !is_limited(budgets) && !is_idle;
                 // A backup is no fault of its own, but a restore needs one.
-                let is_needed = !has_common_budget || *budget == "backups";
+                let is_needed = takes_one || *budget == BACKUPS;
                 values.push((budget, is_needed.into()));
             }
-            values.extend(has_common_budget.then_some((ANY_FAULT, 1)));
+            values.extend(is_shared.then_some((ANY_FAULT, 1)));
         }
         values
     }

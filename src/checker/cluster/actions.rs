@@ -544,91 +544,6 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// Returns a one-line description of an action.
-    pub(super) fn text(&self, action: &Action<P>) -> String {
-        let kind = self.kind(action);
-        let protocol = &self.protocol;
-        match action {
-            ActionOf::Heal { .. } if self.is_real() => kind.to_owned(),
-            ActionOf::Start { node }
-            | ActionOf::LoseData { node }
-            | ActionOf::Close { node }
-            | ActionOf::Partition { node }
-            | ActionOf::Heal { node }
-            | ActionOf::Die { node } => at_rest_text(kind, *node, 0),
-            ActionOf::Call { client, call } => {
-                let node = self.node_of(*client) as u8;
-                format!("{} at {}", protocol.call_text(call), letter(node))
-            }
-            ActionOf::Deliver { to, from, message }
-            | ActionOf::Duplicate { to, from, message }
-            | ActionOf::Lose { to, from, message }
-            | ActionOf::Damage {
-                to,
-                from,
-                damaged: message,
-                ..
-            } => {
-                let message = protocol.displayed_message(message);
-                format!("{kind} {}", link_text(&message, *from, *to))
-            }
-            ActionOf::Answer { node, query, from }
-            | ActionOf::CorruptAnswer { node, query, from } => {
-                let query = protocol.query_text(query);
-                format!("{kind} {}", link_text(&query, *from, *node))
-            }
-            ActionOf::GiveUp { node, query } | ActionOf::FailQuery { node, query } => {
-                format!("{kind} {} at {}", protocol.query_text(query), letter(*node))
-            }
-            ActionOf::Publish { node, ticket } | ActionOf::FailPublish { node, ticket } => {
-                let ticket = protocol.ticket_text(*ticket);
-                format!("{kind} {ticket} of {}", letter(*node))
-            }
-            ActionOf::Tick { node, tick } => match protocol.extension().connection_step(tick) {
-                Some((text, _)) => text,
-                None => format!("{} at {}", protocol.tick_text(tick), letter(*node)),
-            },
-            ActionOf::Crash { node, kept } | ActionOf::BackUp { node, kept } => {
-                at_rest_text(kind, *node, *kept)
-            }
-            ActionOf::CrashDuring { action, unsent, .. }
-            | ActionOf::LoseDataDuring { action, unsent, .. } => {
-                let mut text = format!("{}, cut short: {kind}", self.text(action));
-                if !unsent.is_empty() {
-                    let numbers = Vec::from_iter(unsent.iter().map(usize::to_string));
-                    text += &format!(", unsent outputs {}", numbers.join(" "));
-                }
-                text
-            }
-            ActionOf::BackUpDuring { action, .. } => {
-                format!("{}, between two writes: {kind}", self.text(action))
-            }
-            ActionOf::CutLink { to, from } => link_text(kind, *from, *to),
-            ActionOf::Drop {
-                to,
-                from,
-                message,
-                copy,
-            }
-            | ActionOf::LoseCopy {
-                to,
-                from,
-                message,
-                copy,
-            } => {
-                let link = link_text(&protocol.displayed_message(message), *from, *to);
-                match copy {
-                    0 => format!("{kind} {link}"),
-                    _ => format!("{kind} {link}, copy {}", u16::from(*copy) + 1),
-                }
-            }
-            ActionOf::PartitionGroups {
-                group,
-                is_symmetric,
-            } => self.partition_text(*group, *is_symmetric),
-        }
-    }
-
     /// Returns the key that, together with the action's kind, identifies its fairness constraint.
     pub(super) fn instance(&self, action: &Action<P>, keys: &Identifier) -> u64 {
         match action {
@@ -671,18 +586,6 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::BackUpDuring { action, .. } => self.instance(action, keys),
         }
     }
-}
-
-/// Describes an action of a node between steps, which keeps `kept` unsynced writes.
-fn at_rest_text(kind: &str, node: u8, kept: u8) -> String {
-    match kept {
-        0 => format!("{kind} {}", letter(node)),
-        _ => format!("{kind} {}, {kept} unsynced kept", letter(node)),
-    }
-}
-
-pub(super) fn link_text(subject: &str, from: u8, to: u8) -> String {
-    format!("{subject} {} -> {}", letter(from), letter(to))
 }
 
 /// Returns the amount that an action spends from each budget in [`Faults`], without the cost of an interrupted step.

@@ -250,7 +250,7 @@ impl<P: Protocol> Cluster<P> {
         queues.into_iter().map(|(_, queue)| queue).collect()
     }
 
-    fn outputs<'a>(&self, node: usize, effect: &'a Effect<P>) -> Vec<Output<'a, P>> {
+    pub(super) fn outputs<'a>(&self, node: usize, effect: &'a Effect<P>) -> Vec<Output<'a, P>> {
         match effect {
             Effect::Send { to, message } => vec![Some((*to, message))],
             Effect::Broadcast(message) => {

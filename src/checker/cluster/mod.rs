@@ -68,6 +68,7 @@ mod state;
 mod structural;
 mod symmetry;
 mod transition;
+mod wording;
 
 pub use actions::{Action, ActionOf, letter};
 pub use bounds::{ClientProgram, ClusterBounds, Faults, Links, Order, Publications, Timers};
@@ -259,6 +260,10 @@ impl<P: Protocol> Checkable for Cluster<P> {
 
     fn describe(&self, action: &Action<P>) -> String {
         self.text(action)
+    }
+
+    fn describe_step(&self, state: &State<P>, action: &Action<P>) -> Option<String> {
+        self.step_text(state, action)
     }
 
     fn claims(&self) -> Vec<Claim<Self>> {

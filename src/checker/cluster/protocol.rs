@@ -455,6 +455,11 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         format!("{message:?}")
     }
 
+    /// Returns the words for a write that follow `crashes after`, such as `storing the block`.
+    fn write_text(&self, _write: &Self::Write) -> String {
+        "its write".to_owned()
+    }
+
     /// Formats a query for display.
     fn query_text(&self, query: &Self::Query) -> String {
         format!("{query:?}")

@@ -10,13 +10,14 @@ use concord_search::readable;
 use serde_json::Value;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf, letter, link_text};
+use super::actions::{Action, ActionOf, letter};
 use super::departures::Departures;
 use super::extension::ProtocolExtension as _;
 use super::network::Packet;
 use super::protocol::{Cause, Protocol};
 use super::state::{Host, State};
 use super::transition::packet;
+use super::wording::link_text;
 
 /// The purpose of a rendered state: display or log validation. Users' mapping files refer to the form for logs, so it
 /// must not change.
@@ -38,9 +39,9 @@ impl<P: Protocol> Cluster<P> {
         let Some(first) = states.first() else {
             return String::new();
         };
-        let steps = actions.iter().map(|action| Step {
+        let steps = states.iter().zip(&actions).map(|(state, action)| Step {
             action: Value::Null,
-            text: self.text(action),
+            text: (self.step_text(state, action)).unwrap_or_else(|| self.text(action)),
             state: String::new(),
         });
         let lanes = self.all_lanes(first);

@@ -522,12 +522,15 @@ impl<'a, P: Protocol> Writes<'a, P> {
         self.all.len() - self.synced
     }
 
-    /// Returns the name of the crash that keeps `kept` unsynced writes. It is named after the step's last write that
-    /// reached the disk, or `crash` if none did.
+    /// Returns the step's last write that reaches the disk in a crash that keeps `kept` unsynced writes, if any does.
+    pub(super) fn last_durable(&self, kept: usize) -> Option<&'a P::Write> {
+        let surviving = self.synced + kept;
+        (surviving > self.earlier).then(|| self.all[surviving - 1])
+    }
+
+    /// Returns the name of the crash that keeps `kept` unsynced writes.
     pub(super) fn point(&self, protocol: &P, kept: usize) -> &'static str {
-        match self.synced + kept {
-            survive if survive > self.earlier => protocol.write_name(self.all[survive - 1]),
-            _ => "crash",
-        }
+        let last = self.last_durable(kept);
+        last.map_or("crash", |write| protocol.write_name(write))
     }
 }

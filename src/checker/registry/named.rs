@@ -33,8 +33,7 @@ const FULL_SAMPLE_FACTOR: u64 = 20;
 pub struct Named {
     pub(super) name: &'static str,
     summary: &'static str,
-    /// Whether the summary qualifies every verdict.
-    is_caveat: bool,
+    caveat: Option<&'static str>,
     pub(super) properties: Vec<Property>,
     pub(super) variants: Vec<Variant>,
     pub(super) quick: Source,
@@ -79,7 +78,7 @@ impl Named {
         Named {
             name,
             summary: "",
-            is_caveat: false,
+            caveat: None,
             properties: quick.documented(),
             variants: Vec::new(),
             quick,
@@ -128,14 +127,11 @@ impl Named {
         Named { summary, ..self }
     }
 
-    /// Sets a summary that every verdict on the model or its variants repeats, because it limits what they mean.
+    /// Sets a sentence that every verdict on the model or its variants repeats, because it limits what they mean.
     #[must_use]
-    pub fn with_caveat(self, summary: &'static str) -> Self {
-        Named {
-            summary,
-            is_caveat: true,
-            ..self
-        }
+    pub fn with_caveat(self, caveat: &'static str) -> Self {
+        let caveat = Some(caveat);
+        Named { caveat, ..self }
     }
 
     /// Lets `check` take these walks instead of searching, for a model that is too large to search.
@@ -363,7 +359,7 @@ impl Subject for Named {
     }
 
     fn caveat(&self) -> Option<&'static str> {
-        self.is_caveat.then_some(self.summary)
+        self.caveat
     }
 
     fn bounds(&self, budget: Budget) -> Bounds {
@@ -408,7 +404,7 @@ impl Subject for Named {
     ) -> Result<Run, SearchError> {
         let search = |model: &Named| model.search_once(variant, budget, limits, backend, observer);
         let mut run = self.answer(budget, backend, &search)?;
-        self.share_witnesses(&mut run, budget, limits);
+        self.share_witnesses(&mut run, budget, limits, observer);
         Ok(run)
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use concord_search::counterexample::explanation::Saved;
 use concord_search::error::SearchError;
-use concord_search::limits::Limits;
+use concord_search::limits::{Limits, Notice, Observer};
 use concord_search::model::{BELOW, Bounds, Kind, Verdict};
 use concord_search::omission::Omission;
 
@@ -63,7 +63,9 @@ impl Named {
                 .bounds
                 .push((BELOW.to_owned(), maximum.value));
             model.options.fail_fast = true;
-            let mut found = run(&model)?.counterexamples.into_iter();
+            let second = run(&model)?;
+            result.seconds += second.seconds;
+            let mut found = second.counterexamples.into_iter();
             let found = found.find(|it| it.property == maximum.name);
             maximum.execution = found.map(|counterexample| Saved {
                 explanation: model.explain(&counterexample),
@@ -87,7 +89,13 @@ impl Named {
     }
 
     /// Excuses the witnesses and the premises of `leads_to` that only the question's other model reaches.
-    pub(super) fn share_witnesses(&self, run: &mut Run, budget: Budget, limits: &Limits) {
+    pub(super) fn share_witnesses(
+        &self,
+        run: &mut Run,
+        budget: Budget,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) {
         let mut missed = Vec::new();
         for property in &run.properties {
             let omission = match property.kind {
@@ -107,9 +115,16 @@ impl Named {
             // The two models share only some of their bounds.
             let _ = partner.set_bound(name, *to);
         }
+        observer.notice(&Notice::Hint(format!(
+            "{} has not reached `{}`, so {} looks for it too",
+            run.model,
+            partner.settings.only.join("` or `"),
+            partner.name()
+        )));
         let Ok(other) = partner.search_once(None, budget, limits, &Backend::Memory, &()) else {
             return;
         };
+        run.seconds += other.seconds;
         for (name, omission) in missed {
             if has_met(&other, &name, &omission) {
                 run.excuse(&omission);

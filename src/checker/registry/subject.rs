@@ -25,7 +25,7 @@ pub trait Subject: Send + Sync {
     /// Returns a sentence that describes the model, or an empty string.
     fn summary(&self) -> &'static str;
 
-    /// Returns the summary, if every verdict on the model must repeat it.
+    /// Returns the sentence that every verdict on the model must repeat, if it has one.
     fn caveat(&self) -> Option<&'static str> {
         None
     }

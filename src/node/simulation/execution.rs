@@ -117,7 +117,7 @@ pub(super) struct Host {
     /// Whether the node is down after a power loss.
     pub(super) has_lost_power: bool,
     /// Whether the next start is that of a new node.
-    is_blank: bool,
+    pub(super) is_blank: bool,
     /// The origin of the disk. It is recorded only while a backup can still be taken.
     pub(super) disk: DiskHistory,
     /// The number of fresh ids that the node has drawn, which no fault erases.

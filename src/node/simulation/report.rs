@@ -103,6 +103,11 @@ impl Cluster {
                     "{node} has started {time:?} ago, and its timers are off by {percent:+}%"
                 );
             }
+            (EventKind::BackUp, ..) => format!("back up {node}"),
+            (EventKind::LoseData, ..) if self.host(event.node).is_blank => {
+                format!("erase the disk of {node}")
+            }
+            (EventKind::LoseData, ..) => format!("restore {node} from its backup"),
             (kind, ..) => format!("{} {node}", kind.name()),
         };
         let choices = &self.host(event.node).answer.choices;

@@ -116,7 +116,7 @@ impl Matcher<'_> {
         let model = self.model;
         let saved = &self.actions[at];
         let steps = &self.recorded.steps;
-        let listed = model.listed(state);
+        let listed = model.listed_with(state, saved);
         let texts: Vec<_> = listed
             .iter()
             .map(|it| self.new_text(state, it, at).is_none())

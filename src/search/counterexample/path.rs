@@ -57,16 +57,35 @@ impl Path {
             .into_iter()
             .zip(self.states.into_iter().skip(1))
         {
-            let declared = model.model.declared().zip(action.value());
-            let parts = declared.map_or_else(Vec::new, |(model, value)| model.split(value));
+            let parts = model.parts(&action);
             if parts.is_empty() {
                 path.push(action, next);
             }
             for part in parts {
-                path.take(model, Action::listed(part, 0)).then_some(())?;
+                path.take(model, part).then_some(())?;
             }
         }
         Some(path)
+    }
+
+    /// Among the first `steps` steps, merges each that only makes a choice for later ones into its successor. Returns
+    /// `None` if there is no such step.
+    pub fn joined(&self, model: &Description<'_>, steps: usize) -> Option<Self> {
+        let mut actions: Vec<Action> = Vec::new();
+        for action in &self.actions[..steps] {
+            let joined = actions.last().and_then(|last| model.join(last, action));
+            if joined.is_some() {
+                actions.pop();
+            }
+            actions.push(joined.unwrap_or_else(|| action.clone()));
+        }
+        if actions.len() == steps {
+            return None;
+        }
+        let mut path = self.prefix(0);
+        let mut actions = actions.iter().chain(&self.actions[steps..]);
+        let is_enabled = actions.all(|action| path.take(model, action.clone()));
+        is_enabled.then_some(path)
     }
 
     /// Appends the transition that violates a transition property, since a search finds only its source.
@@ -111,7 +130,7 @@ impl Path {
     ) -> Result<Self, Self> {
         let mut path = Path::new(initial);
         for recorded in actions {
-            let mut listed = model.listed(path.last()).into_iter();
+            let mut listed = model.listed_with(path.last(), recorded).into_iter();
             if !listed.any(|action| recorded.matches(&action) && path.take(model, action)) {
                 return Err(path);
             }

@@ -205,6 +205,9 @@ fn final_state(explanation: &Explanation, is_liveness: bool) -> Vec<Line> {
     let touched = touched.map(|(name, part)| (name.clone(), part.clone()));
     let mut all = readable::lines(&readable::object_of(touched));
     let count = all.len();
+    if count == 0 {
+        return Vec::new();
+    }
     if count > MAX_FINAL_LINES {
         // Empty fields are dropped first.
         let is_empty = |line: &String| {

@@ -136,6 +136,7 @@ pub trait Declared {
     fn renumbered(&self, action: &dyn AnyValue, removed: &[&dyn AnyValue]) -> Rc<dyn AnyValue>;
     fn confirm(&self, last: &dyn AnyValue, actions: &[&dyn AnyValue]) -> Result<(), String>;
     fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>>;
+    fn join(&self, first: &dyn AnyValue, second: &dyn AnyValue) -> Option<Rc<dyn AnyValue>>;
     fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction>;
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)>;
     fn deepening(&self) -> Vec<Deepening>;
@@ -261,6 +262,10 @@ impl<M: Checkable> Declared for M {
     fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>> {
         let parts = self.extension().split(action.get()).into_iter();
         parts.map(|part| Rc::new(part) as _).collect()
+    }
+
+    fn join(&self, first: &dyn AnyValue, second: &dyn AnyValue) -> Option<Rc<dyn AnyValue>> {
+        Some(Rc::new(self.extension().join(first.get(), second.get())?))
     }
 
     fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<Restriction> {

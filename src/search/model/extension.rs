@@ -41,10 +41,16 @@ pub trait ModelExtension<M: Checkable> {
         None
     }
 
-    /// Returns the individual steps of an action that partial-order reduction has merged, or an empty list for a single
-    /// step.
+    /// Returns the individual steps of an action that partial-order reduction or [`ModelExtension::join`] has merged,
+    /// or an empty list for a single step.
     fn split(&self, _action: &M::Action) -> Vec<M::Action> {
         Vec::new()
+    }
+
+    /// Returns one action that takes both steps, if the first only makes a choice for later ones. The counterexample
+    /// of a walk then shows one step.
+    fn join(&self, _first: &M::Action, _second: &M::Action) -> Option<M::Action> {
+        None
     }
 
     /// Returns `action` with its references adjusted after counterexample shrinking has removed the earlier actions

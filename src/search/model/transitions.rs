@@ -1,10 +1,11 @@
 //! Transitions and predicates on erased states, including stuttering, the boundary and failures of the model's code.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::rc::Rc;
 use std::sync::atomic::Ordering;
 
 use super::erased::AnyValue;
-use super::{Action, BoundaryPolicy, Description, Mode, State};
+use super::{Action, BoundaryPolicy, Description, Mode, RecordedAction, State};
 use crate::audit;
 use crate::fairness::Instance;
 use crate::fingerprint::Fingerprint;
@@ -28,6 +29,36 @@ impl Description<'_> {
         let mut actions = actions.unwrap_or_else(|why| vec![Action::Fail(why)]);
         actions.extend(self.options.may_stop.then_some(Action::Stutter));
         actions
+    }
+
+    /// Returns the [listed](Description::listed) actions, and the saved one if it joins steps that are listed in turn.
+    pub(crate) fn listed_with(&self, state: &State, saved: &RecordedAction) -> Vec<Action> {
+        let mut listed = self.listed(state);
+        if let RecordedAction::Value(value) = saved {
+            let joined = Action::listed(Rc::clone(value), 0);
+            let parts = self.parts(&joined);
+            let take = |state: State, part: &Action| {
+                let is_listed = self.listed(&state).contains(part);
+                is_listed.then(|| self.successor(&state, part))?
+            };
+            if !parts.is_empty() && parts.iter().try_fold(state.clone(), take).is_some() {
+                listed.push(joined);
+            }
+        }
+        listed
+    }
+
+    /// Returns the steps that an action combines, or nothing if it is a single step.
+    pub(crate) fn parts(&self, action: &Action) -> Vec<Action> {
+        let declared = self.model.declared().zip(action.value());
+        let parts = declared.map_or_else(Vec::new, |(model, value)| model.split(value));
+        Vec::from_iter(parts.into_iter().map(|part| Action::listed(part, 0)))
+    }
+
+    /// Returns one action that takes both steps, if the first only makes a choice for later ones.
+    pub(crate) fn join(&self, first: &Action, second: &Action) -> Option<Action> {
+        let joined = self.model.declared()?.join(first.value()?, second.value()?);
+        Some(Action::listed(joined?, 0))
     }
 
     /// Returns the state that an action leads to, or `None` if the action is disabled.

@@ -41,7 +41,7 @@ fn cluster(text: &str) -> Toy {
         .with_one_way_links(1)
 }
 
-/// Returns a check that fails at the first step with this text.
+/// Returns a check that fails at the first step with this label.
 fn avoiding(text: &'static str) -> Check<Toy> {
     Check::cluster(cluster(text))
         .always_step(PROPERTY, move |cluster, _, action, _| {
@@ -54,32 +54,63 @@ fn avoiding(text: &'static str) -> Check<Toy> {
 #[test]
 fn saved_faults_replay_and_are_saved_as_before() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/cluster/saved");
-    for (name, text) in [
-        ("back_up", "back_up a, 1 unsynced kept"),
-        ("back_up_during", "set 2 at a, between two writes: back_up"),
+    for (name, label, text) in [
+        (
+            "back_up",
+            "back_up a, 1 unsynced kept",
+            "back up a, keeping 1 unsynced write",
+        ),
+        (
+            "back_up_during",
+            "set 2 at a, between two writes: back_up",
+            "set 2 at a, and a is backed up between two writes",
+        ),
         (
             "crash_during",
             "set 2 at a, cut short: crash_value, unsent outputs 1 3",
+            "set 2 at a, and a crashes after its write, without sending its reply or {2} to c",
         ),
-        ("cut_link", "cut_link c -> b"),
-        ("die", "die b"),
-        ("drop", "drop {2} a -> b"),
-        ("lose_copy", "lose {2} a -> c, copy 2"),
+        (
+            "cut_link",
+            "cut_link c -> b",
+            "cut the link c -> b for good",
+        ),
+        ("die", "die b", "take b down for good"),
+        ("drop", "drop {2} a -> b", "drop {2} a -> b"),
+        (
+            "lose_copy",
+            "lose {2} a -> c, copy 2",
+            "lose {2} a -> c, copy 2",
+        ),
         (
             "lose_data_during",
             "set 2 at a, cut short: lose_data, unsent outputs 2",
+            "set 2 at a, and a loses its disk, without sending {2} to b",
         ),
-        ("partition", "partition a, c <-/-> b"),
-        ("partition_one_way", "partition b, c -/-> a"),
+        (
+            "partition",
+            "partition a, c <-/-> b",
+            "partition a, c <-/-> b",
+        ),
+        (
+            "partition_one_way",
+            "partition b, c -/-> a",
+            "partition b, c -/-> a",
+        ),
     ] {
         let file = std::fs::read(format!("{folder}/{name}.json")).unwrap();
-        let saved = Saved::read(&file).unwrap().counterexample;
-        let rerun = avoiding(text).rerun(&saved);
+        let mut saved = Saved::read(&file).unwrap().counterexample;
+        let rerun = avoiding(label).rerun(&saved);
         assert_eq!(rerun.verdict, RerunVerdict::Confirmed, "{name}: {rerun:?}");
         assert_eq!(rerun.message, None, "{name}");
 
-        let checked = avoiding(text).run();
-        assert_eq!(checked.counterexample(PROPERTY), Some(&saved), "{name}");
+        let checked = avoiding(label).run();
+        let found = checked.counterexample(PROPERTY).unwrap();
+        assert_eq!(found.steps.last().unwrap().text, text);
+        for (old, new) in saved.steps.iter_mut().zip(&found.steps) {
+            old.text.clone_from(&new.text);
+        }
+        assert_eq!(*found, saved, "{name}");
     }
 }
 

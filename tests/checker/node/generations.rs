@@ -113,7 +113,7 @@ fn assert_verdicts(run: fn(Nodes<Counter>) -> Checked<Model>) {
         assert_eq!(checked.has_violation(), is_violated, "{checked}");
         if is_violated {
             assert_eq!(checked.verdict(FINAL_VIEW), Verdict::Violated, "{checked}");
-            assert_eq!(checked.to_string().contains("back_up a"), backups > 0);
+            assert_eq!(checked.to_string().contains("back up a"), backups > 0);
         }
     }
 }

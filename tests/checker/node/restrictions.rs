@@ -225,7 +225,7 @@ fn crash_during_the_first_start_loses_its_messages() {
         &checked,
         "converges",
         Verdict::Violated,
-        "first start at a, cut short",
+        "first start at a, and a crashes after its write, without sending 7 to b or 7 to c",
     );
     assert_eq!(checked.verdict("others_run"), Verdict::Holds, "{checked}");
     let found = checked.counterexample("converges").unwrap();

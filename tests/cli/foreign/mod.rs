@@ -287,7 +287,7 @@ fn scenario_properties_hold_or_report_their_values() {
         ("snapshot", FAULTY, "--timeout 600 --method search", 0, &["at most 2 messages"]),
         ("snapshot", "calls = [[1], []]\nslow_timers = true", "", 0, &["restrictions: timers wait for all messages\n"]),
         ("snapshot", "calls = [[1], []]\norder = 'fifo'\nfast_timers = true", "--method search", 0, &["restrictions: equal messages merged\n"]),
-        ("snapshot", "calls = [[1], []]\ndata_losses = 1\nexpect = 1", "", 1, &["lose_data a"]),
+        ("snapshot", "calls = [[1], []]\ndata_losses = 1\nexpect = 1", "", 1, &["erase the disk of a"]),
         ("operations-once", "calls = [[], []]\nlosses = 1", "", 3, &["fault never injected: losses=1"]),
         ("register-forwards", "calls = [[{ type = 'write', value = 1 }]]\nlinearizable = 'register'", "", 3, &["no read returns"]),
         ("register-forwards", register, "--max-states 3", 3, &["`converges` needs a `view`"]),

@@ -97,6 +97,53 @@ fn bound_on_an_impossible_fault_is_an_error_with_its_remedy() {
 }
 
 #[test]
+fn later_choice_of_faults_replaces_the_earlier_one() {
+    let counter = invariants::counter()
+        .only_faults([Event::Crash])
+        .only_faults([Event::DiskLoss])
+        .bound("calls", 1)
+        .bound("preemptions", 0);
+    let [searched, _] = counter
+        .maximize("crashes", |view| view.count(Event::Crash))
+        .maximize("losses", |view| view.count(Event::DiskLoss))
+        .models();
+    let maxima = search(&searched, 50_000).maxima;
+    assert_eq!(Vec::from_iter(maxima.iter().map(|it| it.value)), [0, 1]);
+}
+
+#[test]
+fn budget_of_a_chosen_fault_is_its_limit() {
+    let counter = invariants::counter()
+        .only_faults([Event::Crash, Event::DiskLoss])
+        .bound("crashes", 2)
+        .bound("calls", 0)
+        .bound("preemptions", 0);
+    let [searched, _] = counter
+        .maximize("crashes", |view| view.count(Event::Crash))
+        .maximize("losses", |view| view.count(Event::DiskLoss))
+        .models();
+    let maxima = search(&searched, 50_000).maxima;
+    assert_eq!(Vec::from_iter(maxima.iter().map(|it| it.value)), [2, 1]);
+
+    // Some kinds of shutdowns need damage, which is ruled out here.
+    let causal = invariants::causal().only_faults([Event::Crash, Event::Shutdown]);
+    let [searched, _] = causal.bound("crashes", 1).always("true", |_| true).models();
+    assert_eq!(search(&searched, 10).error, None);
+}
+
+#[test]
+fn fault_that_includes_a_call_is_named_in_the_verdict() {
+    let names_it = |faults: &[Event]| {
+        let causal = invariants::causal().only_faults(faults.iter().copied());
+        let [searched, _] = causal.bound("calls", 0).always("true", |_| true).models();
+        let restrictions = search(&searched, 50_000).assurance.unwrap().restrictions;
+        let mut texts = restrictions.iter().map(ToString::to_string);
+        texts.any(|text| text.contains("a call beyond the bound"))
+    };
+    assert_eq!([names_it(&[Event::Crash]), names_it(&[])], [true, false]);
+}
+
+#[test]
 fn excluded_fault_has_no_budget() {
     let [searched, _] = invariants::pullsync().without(Event::Crash).models();
     let bounds = searched.bounds(Budget::Quick);

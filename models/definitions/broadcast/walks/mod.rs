@@ -253,13 +253,7 @@ impl Process {
     fn report(&self, action: Action, before: Option<&State<u32>>, outputs: &[Output<u32>]) {
         let Some(before) = before else { return };
         let thread = format!("thread {}", action.thread);
-        // The queue is the first node of the view, which names its lane.
-        narration::report(
-            &thread,
-            "a",
-            [before.channel(), self.core.channel()],
-            outputs,
-        );
+        narration::report(&thread, [before.channel(), self.core.channel()], outputs);
         if *before == self.core && outputs.is_empty() {
             story::outcome(&"which has no effect");
         }

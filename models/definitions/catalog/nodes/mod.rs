@@ -712,8 +712,7 @@ impl Checkable for Nodes {
 
     fn describe_step(&self, state: &Cluster, action: &Action) -> Option<String> {
         let text = self.text_in(state, *action);
-        let text = text.unwrap_or_else(|| self.text(action));
-        Some(story::step_text(self, state, *action, text))
+        Some(story::step_text(self, state, action, text))
     }
 
     fn displayed(&self, state: &Cluster) -> serde_json::Value {

@@ -158,6 +158,10 @@ impl World for Execution {
         action.labels().0
     }
 
+    fn is_choice(action: &Action) -> bool {
+        matches!(action, Action::Reseed(_))
+    }
+
     fn fair_group(action: &Action) -> Option<u32> {
         match *action {
             Action::Node(node, Event::Step(task)) => Some(u32::from(node) << 8 | u32::from(task)),

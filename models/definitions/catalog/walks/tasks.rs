@@ -472,8 +472,8 @@ fn ending_text(ending: Option<Outcome<&Returned>>) -> String {
         format!("answered with version {version} {table} at timestamp {ts}")
     };
     match ending {
-        None => "accepted so far".to_owned(),
-        Some(Err(code)) => format!("refused ({code})"),
+        None => "allowed to go on".to_owned(),
+        Some(Err(code)) => format!("refused with the error {code}"),
         Some(Ok(Returned::Synced | Returned::Accessed)) => "finished".to_owned(),
         Some(Ok(Returned::Snapshot(read) | Returned::Bootstrapped(read))) => {
             returns(read.version, &read.routes, read.read_ts)

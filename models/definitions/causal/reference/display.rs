@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use concord_causal::replay::{
-    Disk, Halt, Log, Message, Operation, Record, Request, Settings, State,
+    Change, Disk, Halt, Log, LogName, Message, Operation, Record, Request, Settings, State, Write,
 };
 use concord_causal::{Clock, FramedRequest, Node, framed};
 use concord_search::readable;
@@ -20,6 +20,10 @@ pub(super) type Id = (Node, u64);
 /// Formats a message's sender and sequence number as `a1`.
 pub(super) fn id((sender, seq): Id) -> String {
     format!("{}{seq}", name(sender))
+}
+
+fn message_id(message: &Message) -> String {
+    id((message.sender, message.seq()))
 }
 
 pub(super) fn ids<'a>(all: impl IntoIterator<Item = &'a Id>) -> String {
@@ -66,7 +70,7 @@ pub(super) fn message(message: &Message) -> String {
         Some(Operation::Framed(framed::Operation::Expunge(_))) => "expunge",
         Some(Operation::Framed(framed::Operation::Store(_))) => "store",
     };
-    let id = id((message.sender, message.seq()));
+    let id = message_id(message);
     format!("{id} {} {operation}", clock(&message.stamp))
 }
 
@@ -134,7 +138,7 @@ pub(super) fn view(machine: &State, disk: &Disk) -> String {
     for (name, log) in [("send", &disk.send_log), ("receive", &disk.receive_log)] {
         let records = log.iter().map(|(_, bytes)| {
             let message = machine.settings().message_of(&bytes);
-            message.map_or_else(|_| "invalid".to_owned(), |it| id((it.sender, it.seq())))
+            message.map_or_else(|_| "invalid".to_owned(), |it| message_id(&it))
         });
         let torn = (!log.tail().is_empty()).then(|| "torn".to_owned());
         let records = Vec::from_iter(records.chain(torn));
@@ -172,6 +176,42 @@ pub(super) fn packet(settings: &Settings, packet: &Packet) -> String {
     }
 }
 
+/// Returns the words for a write that follow `crashes after`. `is_torn` if it is only the beginning of an append.
+pub(super) fn write(write: &Write, is_torn: bool) -> String {
+    let log = |log: &LogName| match log {
+        LogName::Send => "its send log",
+        LogName::Receive => "its receive log",
+    };
+    match write {
+        Write::Append { log: name, .. } if is_torn => {
+            format!("appending only a part of the data to {}", log(name))
+        }
+        Write::Append { log: name, .. } => format!("appending to {}", log(name)),
+        Write::Purge { .. } => "removing a record from its receive log".to_owned(),
+        Write::Areas { .. } => "marking records of its receive log as done".to_owned(),
+        Write::Truncate { .. } => "truncating its send log".to_owned(),
+        Write::Cut { log: name } => format!("cutting the torn tail off {}", log(name)),
+        Write::Overwrite { log: name, .. } => format!("overwriting {}", log(name)),
+        Write::ClockFile(bytes) if bytes.is_empty() => "emptying its clock file".to_owned(),
+        Write::ClockFile(bytes) => format!("writing {} to its clock file", quoted(bytes)),
+        Write::Change(change) => match change {
+            Change::Delivered(it) => {
+                format!("applying {} to its sets and its clock", message_id(it))
+            }
+            Change::Effect(it) => format!("applying {} to its sets alone", message_id(it)),
+            Change::Clock { node, value } => {
+                format!(
+                    "setting only its clock's entry of {} to {value}",
+                    name(*node)
+                )
+            }
+            Change::Cursor { peer, seq } => {
+                format!("recording that {} has confirmed up to {seq}", name(*peer))
+            }
+        },
+    }
+}
+
 /// Describes a client's call, with the operation names of spec 7.3.
 pub(super) fn call(call: &Call) -> String {
     let request = match call {
@@ -186,22 +226,24 @@ pub(super) fn call(call: &Call) -> String {
         }
     };
     let text = match request {
-        FramedRequest::Send(msg) => format!("send {:?}", msg.operation),
-        FramedRequest::Create { mailbox, tag, .. } => format!("create {mailbox} {tag}"),
-        FramedRequest::Delete { mailbox, .. } => format!("delete {mailbox}"),
-        FramedRequest::Append { mailbox, tag, .. } => format!("append {mailbox} {tag}"),
+        FramedRequest::Send(msg) => format!("send an empty {:?} message", msg.operation),
+        FramedRequest::Create { mailbox, tag, .. } => {
+            format!("create mailbox {mailbox} with tag {tag}")
+        }
+        FramedRequest::Delete { mailbox, .. } => format!("delete mailbox {mailbox}"),
+        FramedRequest::Append { mailbox, tag, .. } => format!("append mail {tag} to {mailbox}"),
         FramedRequest::Expunge {
             mailbox,
             rmv_tag,
             add_tag,
             ..
-        } => format!("expunge {mailbox} {rmv_tag} for {add_tag}"),
+        } => format!("expunge {rmv_tag} from {mailbox} with tag {add_tag}"),
         FramedRequest::Store {
             mailbox,
             rmv_tag,
             add_tag,
             ..
-        } => format!("store {mailbox} {rmv_tag} as {add_tag}"),
+        } => format!("store mail {rmv_tag} of {mailbox} as {add_tag}"),
     };
     match request.user().filter(|user| *user != USER) {
         Some(user) => format!("{text} for {user}"),

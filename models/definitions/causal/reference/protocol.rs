@@ -428,6 +428,10 @@ impl Protocol for Causal {
         display::packet(&self.settings[0], packet)
     }
 
+    fn write_text(&self, durable: &Durable) -> String {
+        display::write(&durable.write, durable.point.ends_with("_torn"))
+    }
+
     fn call_text(&self, call: &Call) -> String {
         display::call(call)
     }

@@ -293,9 +293,7 @@ impl HostStep {
                 );
             }
             Self::Call(operation) => &format!("gets the call `{}`", operation.name()),
-            Self::CallOn(operation, element) => {
-                &format!("gets the call `{}` on {element}", operation.name())
-            }
+            Self::CallOn(operation, element) => &format!("is asked to {}", operation.text(element)),
             Self::InterruptCheckpointAfter(count) => {
                 &format!("writes a checkpoint on {}", failing(count))
             }
@@ -322,9 +320,9 @@ impl HostStep {
             Self::FailEnvironment => "will fail to record its next write",
             Self::Start => "starts",
             Self::LoseCheckpoint => "loses its checkpoint",
-            Self::Restart => "crashes and restarts for the call `send`",
+            Self::Restart => "crashes, restarts and is asked to add an element",
             Self::Fork => {
-                "crashes and restarts from its backup or an empty disk for the call `send`"
+                "crashes, restarts from its backup or an empty disk, and is asked to add an element"
             }
             Self::LoseDisk => "loses its disk",
             Self::Restore => "is restored from its backup",

@@ -83,6 +83,20 @@ impl Operation {
         }
     }
 
+    /// Returns what a client asks for with this operation, as an infinitive.
+    pub(super) fn text(self, element: Element) -> String {
+        let (user, mailbox) = MAILBOXES[element.mailbox];
+        match self {
+            Self::Create => format!("create the mailbox {element}"),
+            Self::Delete => format!("delete the mailbox {user}/{mailbox}"),
+            Self::Append => format!("append the mail {element}"),
+            Self::Expunge => format!("expunge the mail {element}"),
+            Self::Store => format!("store the mail {element} under a new tag"),
+            Self::Send => format!("add the element {element}"),
+            Self::SendOpaque => "broadcast a message without an effect".to_owned(),
+        }
+    }
+
     /// Returns the call for the ledger's message `number`, at a replica whose mailbox has the elements `present`.
     pub(super) fn call(
         self,

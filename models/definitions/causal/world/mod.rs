@@ -98,6 +98,10 @@ impl World for Cluster {
         action.kind()
     }
 
+    fn is_choice(action: &Action) -> bool {
+        matches!(action, Action::Select(_) | Action::Aim(_))
+    }
+
     fn fair_group(action: &Action) -> Option<u32> {
         use LinkStep::{DeliverReply, DeliverRequest, Exchange};
         match *action {

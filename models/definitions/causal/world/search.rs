@@ -157,7 +157,12 @@ impl Searched for Cluster {
         let is_atomic = setup.size::<u8>("atomic_exchanges") > 0;
         let exchanges = is_atomic
             .then(|| "nothing else happens between a request and its last answer".to_owned());
-        [calls].into_iter().chain(exchanges).collect()
+        let restarts = setup.further_calls(&["restarts", "restores"], "a restart");
+        [calls]
+            .into_iter()
+            .chain(exchanges)
+            .chain(restarts)
+            .collect()
     }
 
     /// Only the bound `atomic_exchanges` makes a step coarse.

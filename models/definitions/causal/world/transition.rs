@@ -295,7 +295,7 @@ impl Cluster {
                     require!(
                         EXCHANGE_ENDS,
                         packets < MAX_PACKETS,
-                        "the exchange goes on after {packets} packets"
+                        "the exchange should end, but still goes on after {packets} packets"
                     );
                     self.advance(index, Pace::Fast, Arrows::Contents, witnessed)?;
                     packets += 1;
@@ -416,7 +416,7 @@ impl Cluster {
             require!(
                 EXCHANGE_ENDS,
                 connections < max_connections,
-                "the exchange goes on after {connections} connections"
+                "the exchange should end, but still goes on after {connections} connections"
             );
             self.request(index)?;
             // The listener's first piece is in the first reply, and the dialer's in the second request.

@@ -1,6 +1,7 @@
 //! Models that show upstream's open defects on the reference core, `counter::replay::State`, which nodes do not run: clusters
 //! of replicas, and reads within one process.
 
+mod display;
 mod oracle;
 mod properties;
 mod protocol;

@@ -2,7 +2,7 @@
 
 use concord_checker::cluster::{self, Publications};
 use concord_counter::Direction;
-use concord_counter::replay::{Small, SmallAddress, State};
+use concord_counter::replay::{Small, SmallAddress, SmallKey, State};
 use concord_merkle::Disk;
 use concord_search::model::{Fairness, Stated};
 
@@ -14,8 +14,9 @@ use crate::predicates::{
 };
 use crate::violation::always;
 
+use super::display::{block_text, blocks_text, bumps_text, key_text};
 use super::oracle;
-use super::protocol::{Call, Counter, bumps_text};
+use super::protocol::{Call, Counter};
 
 /// The cluster model instantiated with the counter protocol.
 pub(super) type Cluster = cluster::Cluster<Counter>;
@@ -180,10 +181,10 @@ fn uncovered_block(cluster: &Cluster, state: &GlobalState) -> Option<String> {
     let (node, disk) =
         node_images(cluster, state).find(|(_, disk)| !disk.heads_cover_processed())?;
     Some(format!(
-        "at {}, the merged blocks are {:?}, but peers can find only the heads {:?} and their ancestors",
+        "{} has merged {}, but peers can find only its heads and their ancestors, and its heads are {}",
         node_name(node),
-        Vec::from_iter(disk.processed.keys()),
-        Vec::from_iter(disk.heads.keys())
+        blocks_text(disk.processed.keys()),
+        blocks_text(disk.heads.keys())
     ))
 }
 
@@ -207,7 +208,8 @@ fn unmarked_hole(cluster: &Cluster, state: &GlobalState) -> Option<String> {
         };
         let hole = match parent_links(disk).find(|(_, parent)| !disk.processed.contains(*parent)) {
             Some((child, parent)) => {
-                format!("the block {child:?} is merged and its parent {parent:?} is not")
+                let [child, parent] = [child, parent].map(block_text);
+                format!("the block {child} is merged and its parent {parent} is not")
             }
             None => "a merged block is not stored".to_owned(),
         };
@@ -224,8 +226,9 @@ fn blocked_writer(_: &Cluster, state: &GlobalState) -> Option<String> {
         .find(|(_, machine)| machine.has_waiting_writers())?;
     let blocks = Vec::from_iter(machine.publications().map(|(_, block)| block));
     Some(format!(
-        "at {}, an update should be written at once, but waits for the announcement of {blocks:?}",
-        node_name(node)
+        "at {}, an update should be written at once, but waits for the announcement of {}",
+        node_name(node),
+        blocks_text(&blocks)
     ))
 }
 
@@ -234,6 +237,10 @@ impl Replicated for Counter {
 
     fn store(disk: &Disk<Small>) -> &Disk<Small> {
         disk
+    }
+
+    fn key_text(key: &SmallKey) -> String {
+        key_text(key)
     }
 
     fn converged(cluster: &Cluster, state: &GlobalState) -> bool {
@@ -250,8 +257,9 @@ fn fetching(state: &GlobalState, node: usize) -> Option<SmallAddress> {
 fn stalled_fetch(state: &GlobalState, node: usize) -> Option<String> {
     let block = fetching(state, node)?;
     Some(format!(
-        "{} keeps fetching the block {block:?}, so it never handles another announcement",
-        node_name(node)
+        "{} keeps fetching the block {}, so it never handles another announcement",
+        node_name(node),
+        block_text(&block)
     ))
 }
 

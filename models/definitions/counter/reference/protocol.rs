@@ -16,10 +16,11 @@ use concord_search::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::merkle::{fall_text, fallen_entries};
+use crate::merkle::{displayed_entry, fall_text, fallen_entries, logged_entry};
 use crate::predicates::{node_name, writes};
 use crate::violation::{joined, violates};
 
+use super::display::{block_text, blocks_text, bumps_text, key_text};
 use super::properties::KEYS;
 
 /// The counter as a [`Protocol`] of the cluster model.
@@ -277,7 +278,8 @@ impl Protocol for Counter {
     }
 
     fn readable_disk(&self, disk: &Disk<Small>) -> Value {
-        let store = crate::merkle::readable(disk, |address, _| format!("{address:?}"));
+        let store =
+            crate::merkle::readable(disk, |address, _| format!("{address:?}"), logged_entry);
         // The signed value of each counter.
         let mut sums: BTreeMap<String, i64> = BTreeMap::new();
         for (key, entry) in disk.entries.iter() {
@@ -318,27 +320,37 @@ impl Protocol for Counter {
         readable::without(changing(history), &["unraised"])
     }
 
+    fn displayed_disk(&self, disk: &Disk<Small>) -> Value {
+        let name = |address: &_, _: &_| block_text(address);
+        crate::merkle::readable(disk, name, displayed_entry::<Self>)
+    }
+
     fn displayed_write(&self, write: &Write<Small>) -> String {
         match write {
-            Write::Block(address, _) => format!("store block {address:?}"),
-            Write::Entry(key, entry) => format!("set {key:?} to {}", entry.value),
-            Write::Processed(address) => format!("mark {address:?} as merged"),
-            Write::Heads { remove, add } if remove.is_empty() => format!("add head {:?}", add.0),
-            Write::Heads { remove, add } => format!("replace heads {remove:?} by {:?}", add.0),
+            Write::Block(address, _) => format!("store block {}", block_text(address)),
+            Write::Entry(key, entry) => format!("set {} to {}", key_text(key), entry.value),
+            Write::Processed(address) => format!("mark {} as merged", block_text(address)),
+            Write::Heads { remove, add } if remove.is_empty() => {
+                format!("add head {}", block_text(&add.0))
+            }
+            Write::Heads { remove, add } => {
+                format!(
+                    "replace heads {} by {}",
+                    blocks_text(remove),
+                    block_text(&add.0)
+                )
+            }
             Write::Dirty(dirty) => format!("set dirty to {dirty}"),
             Write::Batch(writes) => joined(writes.iter().map(|it| self.displayed_write(it)), " + "),
         }
     }
 
     fn displayed_memory(&self, machine: &State<Small>) -> Value {
-        let publishing = machine
-            .publications()
-            .map(|(_, block)| format!("{block:?}"));
+        let store = machine.store();
+        let publishing = machine.publications().map(|(_, block)| block_text(&block));
         readable::flagged(readable::parts([
-            (
-                "store",
-                readable::without(self.readable_memory(machine)["store"].clone(), &["put"]),
-            ),
+            ("fetching", store.fetching().as_ref().map(block_text).into()),
+            ("heard", store.has_heard().into()),
             ("publishing", publishing.collect()),
             ("writers wait", machine.has_waiting_writers().into()),
             ("closed", machine.is_closed().into()),
@@ -360,6 +372,26 @@ impl Protocol for Counter {
         format!("{{{}}}", joined(blocks, " "))
     }
 
+    fn displayed_message(&self, message: &Announcement) -> String {
+        format!("heads {}", blocks_text(&message.0))
+    }
+
+    fn query_text(&self, query: &SmallAddress) -> String {
+        format!("block {}", block_text(query))
+    }
+
+    fn write_text(&self, write: &Write<Small>) -> String {
+        crate::merkle::write_text(write).to_owned()
+    }
+
+    fn tick_text(&self, tick: &Timer) -> String {
+        match tick {
+            Timer::Reannounce => "announce the heads again",
+            Timer::Repair => "look for missing blocks",
+        }
+        .to_owned()
+    }
+
     /// Returns `#CLIENT.CALL`, both counted from 1.
     fn ticket_text(&self, ticket: u32) -> String {
         let (client, call) = call_of(ticket);
@@ -370,7 +402,9 @@ impl Protocol for Counter {
         match call {
             Call::Increment(key) => format!("increment k{key}"),
             Call::Decrement(key) => format!("decrement k{key}"),
-            Call::Forge(key, value) => format!("forge a0+k{key}={value}"),
+            Call::Forge(key, value) => {
+                format!("forge {value} increments of k{key} in the name of a")
+            }
         }
     }
 }
@@ -389,10 +423,9 @@ impl History {
             self.total_fell |= violates!(
                 "sub_counter_monotone",
                 true,
-                "at {}, the total {key:?} of {}'s {} should only grow, but {}",
+                "at {}, the total of {} should only grow, but {}",
                 node_name(seen.node),
-                node_name(key.node.into()),
-                bumps_text(key.direction, key.key),
+                key_text(key),
                 fall_text(was, now)
             );
         }
@@ -443,14 +476,6 @@ impl History {
             let unraised = self.unraised.remove(token).is_some();
             self.acknowledged_unraised |= reply.is_ok() && unraised;
         }
-    }
-}
-
-/// Names a counter's increments or decrements, such as `increments of k0`.
-pub(super) fn bumps_text(direction: Direction, key: u8) -> String {
-    match direction {
-        Direction::Incr => format!("increments of k{key}"),
-        Direction::Decr => format!("decrements of k{key}"),
     }
 }
 

@@ -366,8 +366,7 @@ impl Checkable for Reads {
     }
 
     fn describe_step(&self, process: &Process, action: &Action) -> Option<String> {
-        let text = self.describe(action);
-        Some(story::step_text(self, process, action.clone(), text))
+        Some(story::step_text(self, process, action, None))
     }
 
     fn lanes(&self, _: &Process) -> Vec<Lane> {

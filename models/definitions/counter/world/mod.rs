@@ -153,6 +153,10 @@ impl World for Cluster {
         action.kind_and_text().0
     }
 
+    fn is_choice(action: &Action) -> bool {
+        matches!(action, Action::Node(_, NodeStep::Turn))
+    }
+
     fn fair_group(action: &Action) -> Option<u32> {
         match *action {
             Action::Node(node, NodeStep::Start | NodeStep::Commit | NodeStep::Publish) => {

@@ -222,6 +222,10 @@ impl World for Cluster {
         action.kind()
     }
 
+    fn is_choice(action: &Action) -> bool {
+        matches!(action, Action::Focus(_))
+    }
+
     fn fair_group(action: &Action) -> Option<u32> {
         match *action {
             Action::Reopen(node)

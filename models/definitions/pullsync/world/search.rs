@@ -101,12 +101,11 @@ impl Searched for Cluster {
     }
 
     fn restrictions(setup: &Setup) -> Vec<String> {
-        match node_count(setup) {
-            ..=3 => Vec::new(),
-            count => vec![format!(
-                "the {count} nodes start in a ring, so not all of them are peers"
-            )],
-        }
+        let count = node_count(setup);
+        let ring = (count > 3)
+            .then(|| format!("the {count} nodes start in a ring, so not all of them are peers"));
+        let uploads = setup.further_calls(&["damages"], "damage");
+        ring.into_iter().chain(uploads).collect()
     }
 
     fn protocol(&self, is_coarse: bool, actions: &mut Vec<Action>) {

@@ -4,6 +4,7 @@ use std::fmt::{self, Display};
 
 use concord_broadcast::Counts;
 
+use crate::broadcast::QUEUE;
 use crate::view::{Reader, Tally};
 use crate::violation::joined;
 
@@ -28,6 +29,7 @@ impl Reader<'_, Broadcast> {
         let size = reading.waiting.len();
         let queued = counts.returned + counts.dropped + size as u64;
         *self.node(0, Some(0)) = reading;
+        self.0.name = Some(QUEUE);
         self.set_size(0, size);
         let tally = Tally {
             acknowledged: queued as u32,
@@ -42,7 +44,7 @@ impl Display for Broadcast {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "queue [{}], taken [{}], dropped {}",
+            "waiting [{}], taken [{}], dropped {}",
             joined(&self.waiting, ", "),
             joined(&self.delivered, ", "),
             self.dropped

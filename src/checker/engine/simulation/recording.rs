@@ -173,10 +173,13 @@ fn with_saved_texts(
     found: &Counterexample,
     record: &dyn Fn(&Script) -> Recording,
 ) -> Recording {
+    // Only a message can shift, and the other steps may have been reworded since.
+    let has_messages = Vec::from_iter(script.events.iter().map(|it| !it.messages.is_empty()));
     let matched = |recording: &Recording| {
         let pairs = recording.frames[1..].iter().zip(&found.steps);
         pairs
-            .take_while(|(frame, step)| frame.text == step.text)
+            .zip(&has_messages)
+            .take_while(|((frame, step), has_messages)| !**has_messages || frame.text == step.text)
             .count()
     };
     let mut recording = record(&script);

@@ -55,9 +55,30 @@ impl Shrinker<'_> {
                     .unwrap_or(best);
             }
             if best.size() == before {
-                return Some(best);
+                return Some(self.joined(&best).unwrap_or(best));
             }
         }
+    }
+
+    /// Returns the violation without the separate steps that only choose the arguments of later ones.
+    fn joined(&self, found: &Violation) -> Option<Violation> {
+        // The steps to a failure are saved by their positions, which a joined step lacks.
+        if self.model.guard == Some(self.property) {
+            return None;
+        }
+        let path = found.path.joined(self.model, found.random_steps)?;
+        let removed = found.path.actions.len() - path.actions.len();
+        let cycle_start = match found.cycle_start {
+            Some(start) if start < found.random_steps => return None,
+            start => start.map(|start| start - removed),
+        };
+        // A property can read the previous state, which joining has changed.
+        let objection = path.objection(self.model, self.property, cycle_start);
+        objection.is_none().then_some(Violation {
+            path,
+            cycle_start,
+            random_steps: found.random_steps - removed,
+        })
     }
 
     fn is_liveness(&self) -> bool {

@@ -26,8 +26,13 @@ pub fn follow(
     let mut path = Path::new(guesses.best(&mut model.initial(), &is_saved_start)?);
     let is_saved = |text: &str| recorded.steps.iter().any(|step| step.text == text);
     for step in recorded.steps.iter().take_while(|_| clock.stop().is_none()) {
+        let saved = model.decode(&step.action, recorded.is_failure());
         for _ in 0..MAX_INSERTED {
-            let mut options = transitions(model, path.last());
+            let listed = match &saved {
+                Ok(saved) => model.listed_with(path.last(), saved),
+                Err(_) => model.listed(path.last()),
+            };
+            let mut options = transitions(model, path.last(), listed);
             let is_enabled = options.iter().any(|it| it.text == step.text);
             // An action with the text of another saved step is neither new nor renamed.
             options.retain(|it| it.text == step.text || !is_saved(&it.text));
@@ -54,18 +59,22 @@ pub fn follow(
     }
     // The violation may now come a few steps later.
     for _ in 0..guesses.attempt.min(MAX_INSERTED as u64) {
-        if let Some(chosen) = guesses.any(&mut transitions(model, path.last())) {
+        let mut options = transitions(model, path.last(), model.listed(path.last()));
+        if let Some(chosen) = guesses.any(&mut options) {
             path.push(chosen.action, chosen.next);
         }
     }
     Some(path)
 }
 
-fn transitions(model: &Description<'_>, state: &State) -> Vec<Transition> {
-    let transition = |(action, next)| Transition {
-        text: visible(&model.describe_step(state, &action)),
-        action,
-        next,
+/// Returns those of the listed actions that are enabled.
+fn transitions(model: &Description<'_>, state: &State, listed: Vec<Action>) -> Vec<Transition> {
+    let transition = |action| {
+        Some(Transition {
+            next: model.successor(state, &action)?,
+            text: visible(&model.describe_step(state, &action)),
+            action,
+        })
     };
-    model.enabled(state).map(transition).collect()
+    listed.into_iter().filter_map(transition).collect()
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use concord_merkle::driver::mixed;
 use concord_merkle::value::{Bytes, decode, encode};
-use concord_merkle::{Block, Ids};
+use concord_merkle::{Block, Entry, Ids};
 use serde::{Deserialize, Serialize};
 
 use crate::keys::{self, Place, Text};
@@ -153,6 +153,22 @@ impl Space for Small {
 pub struct SmallAddress(u64);
 
 impl SmallAddress {
+    /// Returns the key that the block writes, with its value and its height, as far as they fit into the address.
+    pub fn contents(self) -> (SmallKey, Entry<Small>) {
+        let field = |from: u32, bits: u32| self.0 >> from & ((1 << bits) - 1);
+        let key = SmallKey {
+            direction: [Direction::Incr, Direction::Decr][field(44, 1) as usize],
+            key: field(40, 4) as u8,
+            node: field(53, 3) as u8,
+            generation: field(45, 8) as u8,
+        };
+        let entry = Entry {
+            value: field(32, 8),
+            priority: field(56, 8),
+        };
+        (key, entry)
+    }
+
     /// Returns the address of `block`. Equal blocks have equal addresses. While heights, values and generations are
     /// small, different blocks have different addresses, barring a collision of the 32-bit hash of their parents.
     pub fn of(block: &Block<Small>) -> Self {
@@ -190,10 +206,7 @@ impl Debug for SmallKey {
 /// Formats an address as, for example, `a0+k1=2@3`: node a in generation 0 raised counter 1 to 2 at height 3.
 impl Debug for SmallAddress {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let field = |from: u32, bits: u32| self.0 >> from & ((1 << bits) - 1);
-        let node = char::from(b'a' + field(53, 3) as u8);
-        let sign = if field(44, 1) == 0 { '+' } else { '-' };
-        let (life, key, value, height) = (field(45, 8), field(40, 4), field(32, 8), self.0 >> 56);
-        write!(f, "{node}{life}{sign}k{key}={value}@{height}")
+        let (key, entry) = self.contents();
+        write!(f, "{key:?}={}@{}", entry.value, entry.priority)
     }
 }
