@@ -385,6 +385,25 @@ fn replaced_counterexamples_are_replayed_by_name_but_not_by_a_glob() {
 }
 
 #[test]
+fn equal_steps_from_another_state_or_under_other_bounds_are_set_aside() {
+    let (directory, file) = saved(OVERFLOW);
+    let current: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    let changes = [
+        ("init", "another state".into()),
+        ("bounds", serde_json::json!({ "another bound": 1 })),
+    ];
+    for (count, (field, value)) in (1..).zip(changes) {
+        let mut earlier = current.clone();
+        earlier[field] = value;
+        fs::write(&file, earlier.to_string()).unwrap();
+        let out = directory.path().display();
+        assert_eq!(toys(&format!("check tank/*@* --out {out}")).code, 0);
+        let kept = fs::read_dir(directory.path().join(".replaced")).unwrap();
+        assert_eq!(kept.count(), count, "{field}");
+    }
+}
+
+#[test]
 fn earlier_counterexample_stays_if_it_cannot_be_set_aside() {
     let (directory, file) = saved(OVERFLOW);
     let mut earlier: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();

@@ -202,8 +202,9 @@ impl<R: Reading> Invariants<R> {
     pub fn models(&self) -> [Named; 2] {
         let (models, refusal) = self.bounded_models();
         let asked = self.clone();
-        question(models, move |bounds| {
-            refusal.clone().or_else(|| asked.objection(bounds))
+        question(models, move |bounds, changed| {
+            let objection = refusal.clone().or_else(|| asked.objection(bounds));
+            objection.or_else(|| asked.exceeded_limit(bounds, changed))
         })
     }
 
@@ -283,6 +284,23 @@ impl<R: Reading> Invariants<R> {
         let faults = self.subject.faults.iter();
         let excluded = faults.filter(|(event, _)| self.properties.excludes(*event));
         excluded.flat_map(|(event, budgets)| budgets.iter().map(|budget| (*event, *budget)))
+    }
+
+    /// Returns why a changed budget of a chosen fault would be no limit, with the remedy.
+    fn exceeded_limit(&self, bounds: &Bounds, changed: &[&str]) -> Option<String> {
+        let common = bounds.get(ANY_FAULT)?.as_u64()?;
+        if self.chosen.is_none() || common == 0 || changed.contains(&ANY_FAULT) {
+            return None;
+        }
+        let faults = self.subject.faults.iter();
+        let allowed = faults.filter(|(event, _)| !self.properties.excludes(*event));
+        let mut budgets = allowed.flat_map(|(_, budgets)| *budgets);
+        let budget = budgets.find(|it| changed.contains(*it) && **it != BACKUPS)?;
+        Some(format!(
+            "{budget}={} is no limit, because {ANY_FAULT}={common} allows any fault of `only_faults` besides; also set \
+             {ANY_FAULT}=0 and the budgets of the other faults, or {ANY_FAULT}={common} to keep it",
+            bounds.get(*budget)?
+        ))
     }
 
     /// Returns why a bound is on a fault that can never occur, with the remedy.

@@ -162,6 +162,7 @@ impl<P: Protocol> Cluster<P> {
             for (node, (before, after)) in hosts {
                 let writes = before != after
                     && !matches!(self.at_rest_cause(action), Some(Cause::DataLoss))
+                    && !matches!(action, ActionOf::LoseDataDuring { .. })
                     && before.written(&self.protocol) != after.written(&self.protocol);
                 if writes {
                     let write = Mark::new(MarkKind::Write, letter(node));
@@ -262,7 +263,8 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::BackUp { node, .. } => at(MarkKind::Local, node),
             ActionOf::Close { node } => at(MarkKind::Stop, node),
             ActionOf::LoseData { node } if state.hosts[usize::from(*node)].runs() => {
-                at(MarkKind::Crash, node)
+                marks.push(at(MarkKind::Crash, node));
+                at(MarkKind::Fault, node)
             }
             ActionOf::FailQuery { node, .. }
             | ActionOf::FailPublish { node, .. }
@@ -276,13 +278,15 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::LoseDataDuring { action: step, .. }
             | ActionOf::BackUpDuring { action: step, .. } => {
                 self.mark(state, step, marks);
-                let kind = match action {
-                    ActionOf::BackUpDuring { .. } => MarkKind::Local,
-                    _ => MarkKind::Crash,
-                };
-                match self.actor(step) {
-                    Some(node) => at(kind, &(node as u8)),
-                    None => return,
+                let Some(node) = self.actor(step) else { return };
+                let node = &(node as u8);
+                match action {
+                    ActionOf::BackUpDuring { .. } => at(MarkKind::Local, node),
+                    ActionOf::LoseDataDuring { .. } => {
+                        marks.push(at(MarkKind::Crash, node));
+                        at(MarkKind::Fault, node)
+                    }
+                    _ => at(MarkKind::Crash, node),
                 }
             }
         };

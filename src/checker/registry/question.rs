@@ -14,29 +14,34 @@ use super::named::Named;
 use super::{Budget, Subject as _};
 use crate::engine::{Backend, Run, vacuity};
 
-type Objection = Arc<dyn Fn(&Bounds) -> Option<String> + Send + Sync>;
+type Objection = Arc<dyn Fn(&Bounds, &[&str]) -> Option<String> + Send + Sync>;
 
 #[derive(Clone)]
 pub(super) struct Question {
     /// The other model, which may reach a witness in place of this one.
     partner: Arc<Named>,
     objection: Objection,
+    /// The number of changes of bounds that the question itself has made.
+    own_changes: usize,
 }
 
 /// Makes two models with the same properties one question, so that only one of them need reach each witness.
 ///
-/// `objection` returns why a model cannot be checked under some bounds. Unlike the setter of one bound, it sees them all.
+/// `objection` returns why a model cannot be checked under some bounds. Unlike the setter of one bound, it sees them all,
+/// and the names of those that were changed later, as by `--bound`.
 pub fn question(
     [mut first, mut second]: [Named; 2],
-    objection: impl Fn(&Bounds) -> Option<String> + Send + Sync + 'static,
+    objection: impl Fn(&Bounds, &[&str]) -> Option<String> + Send + Sync + 'static,
 ) -> [Named; 2] {
     let objection: Objection = Arc::new(objection);
-    [first.question, second.question] = [&second, &first].map(|partner| {
-        Some(Question {
-            partner: Arc::new(partner.clone()),
-            objection: Arc::clone(&objection),
-        })
-    });
+    [first.question, second.question] =
+        [(&first, &second), (&second, &first)].map(|(own, partner)| {
+            Some(Question {
+                partner: Arc::new(partner.clone()),
+                objection: Arc::clone(&objection),
+                own_changes: own.settings.bounds.len(),
+            })
+        });
     [first, second]
 }
 
@@ -85,7 +90,8 @@ impl Named {
                  quantity stays below N"
             ));
         }
-        (question.objection)(&bounds)
+        let changes = self.settings.bounds.iter().skip(question.own_changes);
+        (question.objection)(&bounds, &Vec::from_iter(changes.map(|(name, _)| &**name)))
     }
 
     /// Excuses the witnesses and the premises of `leads_to` that only the question's other model reaches.

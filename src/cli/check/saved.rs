@@ -60,17 +60,13 @@ impl<'a> Out<'a> {
         let file = self.directory.join(&name);
         // A later version from the same command is a better form of the same finding.
         if !files.written.contains(&name) {
-            files
-                .notes
-                .extend(self.set_aside(&name, &saved.counterexample)?);
+            files.notes.extend(self.set_aside(&name, &saved)?);
             // If the copy has failed, the next attempt must not overwrite the earlier file.
             files.written.insert(name.clone());
         }
         write(&file, &saved)?;
         for twin in self.twins(&name, &saved.counterexample) {
-            files
-                .notes
-                .extend(self.set_aside(&twin, &saved.counterexample)?);
+            files.notes.extend(self.set_aside(&twin, &saved)?);
             let twin = self.directory.join(twin);
             // Another process of the search may have removed it.
             if let Err(error) = fs::remove_file(&twin)
@@ -97,16 +93,12 @@ impl<'a> Out<'a> {
         names.filter(is_twin).collect()
     }
 
-    /// Copies an existing file into a subfolder, unless it has the steps of `found`. It may be a regression test. Returns
-    /// the note for the user.
-    fn set_aside(self, name: &str, found: &Counterexample) -> Result<Option<String>> {
+    /// Copies an existing file into a subfolder, unless it has the execution of `new`. It may be a regression test.
+    /// Returns the note for the user.
+    fn set_aside(self, name: &str, new: &Saved) -> Result<Option<String>> {
         let file = self.directory.join(name);
         let bytes = read_earlier(&file);
-        let has_same_steps = |old: Saved| {
-            let texts = old.counterexample.steps.iter().map(|it| &it.text);
-            texts.eq(found.steps.iter().map(|it| &it.text))
-        };
-        if bytes.is_empty() || Saved::read(&bytes).is_ok_and(has_same_steps) {
+        if bytes.is_empty() || Saved::read(&bytes).is_ok_and(|old| is_same_execution(&old, new)) {
             return Ok(None);
         }
         let folder = self.directory.join(REPLACED);
@@ -148,6 +140,17 @@ impl<'a> Out<'a> {
 /// Returns a text that is equal for the counterexamples of one property in one run.
 fn identity(found: &Counterexample) -> String {
     format!("{}\0{}\0{}", found.model, found.variant, found.property)
+}
+
+/// Returns whether two files take the same steps from the same state, under the same bounds and scenario.
+fn is_same_execution(old: &Saved, new: &Saved) -> bool {
+    let scenarios = [old, new].map(|it| it.explanation.as_ref()?.scenario.as_ref());
+    let (old, new) = (&old.counterexample, &new.counterexample);
+    let texts = old.steps.iter().map(|it| &it.text);
+    texts.eq(new.steps.iter().map(|it| &it.text))
+        && old.init == new.init
+        && old.bounds == new.bounds
+        && scenarios[0] == scenarios[1]
 }
 
 /// Returns the content that a new counterexample would replace. The target of a link counts only if it is a

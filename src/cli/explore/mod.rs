@@ -37,8 +37,9 @@ Runs until interrupted.";
 ///
 /// Checks a model and its variants, and serves the results. Name a variant to open on its counterexample.
 ///
-/// You can also take steps by hand, from an initial state or from any step of a counterexample. The URL records these
-/// steps and the selected one. "Save as file" downloads them for `graph` and, if they violate a property, for `rerun`.
+/// You can also take steps by hand, from an initial state or from any step of the named model's counterexamples. The URL
+/// records these steps and the selected one. "Save as file" downloads them for `graph` and, if they violate a property,
+/// for `rerun`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Explore {

@@ -134,12 +134,16 @@ impl Loaded {
     ) -> String {
         let recorded = &self.saved.counterexample;
         let property = &*recorded.property;
+        let name = run_name(&recorded.model, &recorded.variant);
+        if property.is_empty() {
+            let steps = explained(recorded, explanation, layout, None);
+            return format!("  a walk of {BOLD}{name}{BOLD:#}\n{steps}");
+        }
         let (tense, violates) = match rerun.kind {
             RerunKind::Confirmed | RerunKind::StatesDiffer => ("violates", Some(property)),
             RerunKind::Unusable | RerunKind::ModelFails => ("once violated", Some(property)),
             _ => ("once violated", None),
         };
-        let name = run_name(&recorded.model, &recorded.variant);
         let steps = explained(recorded, explanation, layout, violates);
         format!("  {BOLD}{name}{BOLD:#} {tense} {BOLD}{property}{BOLD:#}\n{steps}")
     }

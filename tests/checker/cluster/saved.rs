@@ -4,6 +4,7 @@ use concord_checker::Check;
 use concord_checker::cluster::{Cluster, Faults, Order};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::rerun::RerunVerdict;
+use concord_search::model::{Checkable as _, MarkKind};
 use stateright::Model as _;
 
 use super::{Acknowledge, Register, Toy, bounds};
@@ -112,6 +113,22 @@ fn saved_faults_replay_and_are_saved_as_before() {
         }
         assert_eq!(*found, saved, "{name}");
     }
+}
+
+#[test]
+fn lost_disk_is_drawn_as_a_crash_and_a_fault() {
+    let label = "set 2 at a, cut short: lose_data, unsent outputs 2";
+    let cluster = cluster(label);
+    let initial = cluster.init_states().remove(0);
+    let mut steps = cluster.next_steps(&initial).into_iter();
+    let (action, next) = steps
+        .find(|(action, _)| cluster.format_action(action) == label)
+        .unwrap();
+    let marks = cluster.marks(&[initial, next], &[action]).remove(0);
+    assert_eq!(
+        Vec::from_iter(marks.iter().map(|mark| mark.kind)),
+        [MarkKind::Local, MarkKind::Crash, MarkKind::Fault]
+    );
 }
 
 #[test]

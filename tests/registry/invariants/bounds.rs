@@ -132,6 +132,17 @@ fn budget_of_a_chosen_fault_is_its_limit() {
 }
 
 #[test]
+fn later_budget_of_a_chosen_fault_needs_the_common_one() {
+    let counter = invariants::counter().only_faults([Event::Crash, Event::DiskLoss]);
+    let [mut searched, _] = counter.always("true", |_| true).models();
+    searched.set_bound("data_losses", 0).unwrap();
+    let error = search(&searched, 10).error.expect("it is refused");
+    assert!(error.contains("data_losses=0 is no limit"), "{error}");
+    searched.set_bound("faults", 0).unwrap();
+    assert_eq!(search(&searched, 10).error, None);
+}
+
+#[test]
 fn fault_that_includes_a_call_is_named_in_the_verdict() {
     let names_it = |faults: &[Event]| {
         let causal = invariants::causal().only_faults(faults.iter().copied());

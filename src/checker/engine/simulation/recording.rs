@@ -353,7 +353,11 @@ impl Recording {
             EventKind::Lose | EventKind::Drop => MarkKind::Lost,
             EventKind::Break | EventKind::Reset | EventKind::Hangup => MarkKind::Fault,
             _ if !event.messages.is_empty() => MarkKind::Message,
-            EventKind::Crash | EventKind::LoseData => MarkKind::Crash,
+            EventKind::Crash => MarkKind::Crash,
+            EventKind::LoseData => {
+                let marks = [MarkKind::Crash, MarkKind::Fault];
+                return marks.map(|kind| Mark::new(kind, letter(event.node))).into();
+            }
             EventKind::Start => MarkKind::Start,
             EventKind::Partition => MarkKind::Fault,
             EventKind::Reload | EventKind::Collect => MarkKind::Write,
