@@ -60,6 +60,8 @@ pub struct Adapter {
     pub(crate) records_unknown_outcomes: bool,
     /// Whether retransmissions are merged.
     pub(crate) merges: bool,
+    /// See [`Step::reverses_ids`].
+    pub(crate) reverses_ids: bool,
     pub(crate) has_connections: bool,
     pub(crate) timer_coverage: Arc<TimerCoverage>,
 }
@@ -185,6 +187,7 @@ impl Adapter {
             nodes: self.count,
             before,
             input,
+            reverses_ids: self.reverses_ids,
         }
     }
 
@@ -815,8 +818,9 @@ impl ProtocolExtension<Self> for Adapter {
 
     fn before_first_start(&self, node: usize) -> Option<Machine> {
         // A start without messages has the outcomes of a crash right after it, and one with choices is a step already.
-        let start = self.table.react(&Step::start(node as u8, self.count));
-        (!start.answer.sends.is_empty()).then(|| Machine::starting(node, Disk::Blank))
+        let machine = Machine::starting(node, Disk::Blank);
+        let start = self.step_of(&machine, Event::Start.into());
+        (!self.table.react(&start).answer.sends.is_empty()).then_some(machine)
     }
 
     fn max_calls(&self) -> Option<usize> {

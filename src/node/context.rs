@@ -40,6 +40,8 @@ pub struct Context<N: Node> {
     is_replay: bool,
     /// The time and the seed of the current step, if it is simulated.
     pub(crate) moment: Option<Moment>,
+    /// Whether the fresh ids have the second order of a search.
+    pub(crate) reverses_ids: bool,
     /// The outputs of the current step, with the timers and the durable value so far.
     pub(crate) answer: Answer,
     /// The reason why the current step cannot be checked.
@@ -202,8 +204,8 @@ impl<N: Node> Context<N> {
 
     /// Returns an id that no node draws twice in an execution, even after a data loss. Use it in place of a random UUID.
     ///
-    /// Unlike [`Context::choose`], it does not branch the search, which therefore covers only one order of the ids. Each
-    /// walk has a random order. As with random ids, a later one may be smaller than an earlier one. No id is 0.
+    /// Unlike [`Context::choose`], it does not branch the search. A check covers one order of the ids and its reverse, and
+    /// each walk has a random order. As with random ids, a later one may be smaller than an earlier one. No id is 0.
     ///
     /// # Example
     ///
@@ -236,7 +238,9 @@ impl<N: Node> Context<N> {
                 (drawn / 1000 * 1000 + random) * 1000 + drawn % 1000
             }
             // The ids go down and up in turn, which exposes a node that takes the greater id for the newer one.
-            None => drawn ^ 1,
+            None if !self.reverses_ids => drawn ^ 1,
+            // Each thousand ids of a node are reversed, and so is the last digit, which orders the nodes.
+            None => return 10 * (drawn / 1000 * 1000 + 1000 - (drawn ^ 1) % 1000) + 9 - node,
         };
         10 * (rank + 1) + node
     }
@@ -422,6 +426,7 @@ impl<N: Node> Context<N> {
             chosen: 0,
             is_replay: false,
             moment: None,
+            reverses_ids: false,
             answer,
             error: None,
         }

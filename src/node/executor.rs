@@ -138,6 +138,7 @@ impl<N: Node> Executor for Driver<N> {
             Arc::clone(&self.timers),
             self.saved.clone(),
         );
+        context.reverses_ids = steps[0].reverses_ids;
         let result = catch_panic(|| {
             let snapshot = self.snapshots.as_ref().zip(from);
             let mut node = snapshot.map(|(snapshots, status)| snapshots.restore(status));

@@ -49,6 +49,8 @@ pub struct Step {
     /// The node's state before the step, or `None` for a start or a restart from durable state.
     pub before: Option<NodeState>,
     pub input: Input,
+    /// Whether the node's fresh ids have the second order, which is the same for all steps of an execution.
+    pub reverses_ids: bool,
 }
 
 /// The result of a step.
@@ -61,15 +63,17 @@ pub(crate) struct Reaction {
 /// The steps of one type of node so far.
 pub(crate) struct Table(Mutex<Memo>);
 
+/// A node's index, the number of nodes, its status and, if that has neither `state` nor `key`, its last step.
+type Identity = (u8, u8, Status, Option<Step>);
+
 pub(crate) struct Memo {
     executor: Box<dyn Executor>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) error: Option<Error>,
     /// The step that caused `error`, if one did.
     pub(crate) failed_step: Option<Step>,
-    /// The interned states, keyed by node index, number of nodes, status and, if the status has neither `state` nor
-    /// `key`, the last step.
-    states: HashMap<(u8, u8, Status, Option<Step>), NodeState>,
+    /// The interned states, keyed by their identity and by [`Step::reverses_ids`].
+    states: HashMap<(Identity, bool), NodeState>,
     pub(crate) reactions: IndexMap<Step, Arc<Reaction>, RandomState>,
     /// The memoized evaluations of predicates: the explanation of a violation, or `None` if the predicate holds.
     pub(crate) evaluations: IndexMap<Evaluation, Option<String>, RandomState>,
@@ -241,13 +245,12 @@ impl Memo {
 
     fn intern(&mut self, step: &Step, status: &Status) -> NodeState {
         let last = (!status.is_identified()).then(|| step.clone());
-        let entry = self
-            .states
-            .entry((step.node, step.nodes, status.clone(), last));
-        let state = entry.or_insert_with_key(|key| {
+        let identity = (step.node, step.nodes, status.clone(), last);
+        let entry = self.states.entry((identity, step.reverses_ids));
+        let state = entry.or_insert_with_key(|(identity, _)| {
             NodeState(Arc::new(Interned {
                 status: status.clone(),
-                hash: stable_hash(key),
+                hash: stable_hash(identity),
                 origin: step.clone(),
             }))
         });
@@ -293,6 +296,7 @@ impl Step {
             nodes,
             before: None,
             input: Event::Start.into(),
+            reverses_ids: false,
         }
     }
 

@@ -117,8 +117,13 @@ restrictions! {
     OneIdOrder {
         text: ["one order of fresh ids"],
         meaning: "A bug can need the ids to compare in another way.",
-        remedy: "Run `simulate`, whose walks try other orders, or let `choose` decide the comparison. If walks have \
-            this restriction too, update the node's library.",
+        remedy: "Check again with `--bound reversed_ids=1`, and run `simulate`, whose walks try other orders. If walks \
+            have this restriction too, update the node's library.",
+    }
+    TwoIdOrders {
+        text: ["two orders of fresh ids"],
+        meaning: "One order is the reverse of the other. A bug can need three or more ids in yet another order.",
+        remedy: "Run `simulate`, whose walks try other orders, or let `choose` decide the comparison.",
     }
     RandomIdOrder {
         text: ["each walk orders fresh ids at random"],

@@ -17,10 +17,11 @@ use crate::text::counted;
 /// may be far larger than the bounded one.
 const ROUNDS: [usize; 4] = [4_000, 32_000, 250_000, 2_000_000];
 
-/// The omissions that no bound excuses. A data type that was never compared is not checked at all, and the others are
+/// The omissions that no bound excuses. Replicas that were never compared are not checked at all, and the others are
 /// events that have occurred.
-const NEVER_WAIVED: [&str; 3] = [
+const NEVER_WAIVED: [&str; 4] = [
     "unreached:replicas_compared",
+    "vacuous:converges",
     "second_reply",
     "unhandled_exception",
 ];

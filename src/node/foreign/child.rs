@@ -36,7 +36,9 @@ impl Child {
         let node = context.node() as u8;
         let nodes = context.nodes() as u8;
         let inputs = self.inputs.iter().map(|input| (input, None));
-        let request = StepRequest::new([node, nodes], Some(&self.status), inputs).to_line();
+        let request = StepRequest::new([node, nodes], Some(&self.status), inputs)
+            .reversing_ids(context.reverses_ids)
+            .to_line();
         match context.config::<Connection>().step(request, nodes) {
             Ok(answer) => {
                 self.status.clone_from(&answer.status);

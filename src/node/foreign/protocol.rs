@@ -24,6 +24,9 @@ use crate::step::{
 };
 
 const VERSION: u64 = 1;
+/// An `id_seed` under which the starter libraries reverse the usual order of the first three ids of the first
+/// four nodes. A seed needs no further support in the copies of these libraries that users have.
+const REVERSING_ID_SEED: u32 = 249_116_531;
 
 /// A request for a step. It is no `Value`, which would sort the keys of the node's own data.
 #[derive(Serialize)]
@@ -209,6 +212,11 @@ impl<'a> StepRequest<'a> {
             state: from.and_then(|status| status.state.as_ref()),
             time: None,
         }
+    }
+
+    pub(crate) fn reversing_ids(mut self, enabled: bool) -> Self {
+        self.id_seed = enabled.then_some(REVERSING_ID_SEED);
+        self
     }
 
     pub(crate) fn live(mut self, live: Live) -> Self {

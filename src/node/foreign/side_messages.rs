@@ -54,7 +54,10 @@ impl SideMessages {
 
     /// Returns the start of a node, in the cluster of `peer`.
     pub(crate) fn start(&self, peer: &NodeState, node: u8) -> Point {
-        let start = self.table.react(&Step::start(node, peer.origin().nodes));
+        let start = self.table.react(&Step {
+            reverses_ids: peer.origin().reverses_ids,
+            ..Step::start(node, peer.origin().nodes)
+        });
         Point::State(
             start
                 .after

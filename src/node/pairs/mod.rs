@@ -105,6 +105,7 @@ struct Pairs {
 #[derive(PartialEq)]
 struct Problem {
     bounds: Bounds,
+    reverses_ids: bool,
     clients: Vec<(usize, Vec<Call>)>,
     properties: Vec<&'static str>,
     max_iterations: u64,
@@ -214,6 +215,7 @@ impl Prover for Pairs {
         let clients = self.bounds.clients.iter();
         let problem = Problem {
             bounds: self.named_bounds.clone(),
+            reverses_ids: self.adapter.reverses_ids,
             clients: Vec::from_iter(clients.map(|client| (client.node, client.calls.clone()))),
             properties: properties.to_vec(),
             max_iterations,

@@ -12,6 +12,7 @@ use concord_checker::cluster::{ActionOf, ClientProgram, Cluster, ClusterBounds, 
 use concord_checker::extension::CheckExtension as _;
 use concord_search::model::{Bounds, Checkable, Kind, set_bound};
 use concord_search::restriction::Restriction;
+use concord_search::simulator::REVERSED_IDS;
 
 use crate::clocks::MILLION;
 use crate::cluster::{Adapter, Call, Tick};
@@ -113,6 +114,7 @@ pub(crate) fn check(table: &Arc<Table>, scenario: &Scenario, features: &Features
     let is_explicit = scenario.clock_drift.is_some();
     let drift = |model: &Model| model.protocol.scenario.timing().drift_ppm;
     let unmerged = |model: &Model| u64::from(!model.protocol.merges);
+    let reversed = |model: &Model| u64::from(model.protocol.reverses_ids);
     let mut model = model(table, scenario, features);
     model.protocol.timer_coverage = Arc::clone(&table.memo().timer_coverage);
     check_of(model, features)
@@ -127,13 +129,19 @@ pub(crate) fn check(table: &Arc<Table>, scenario: &Scenario, features: &Features
             Ok(())
         })
         .parameter_fn(UNMERGED, unmerged, |model, value| {
-            if value > 1 {
-                return Err("at most 1".to_owned());
-            }
-            model.protocol.merges = value == 0;
+            model.protocol.merges = !switch(value)?;
+            Ok(())
+        })
+        .parameter_fn(REVERSED_IDS, reversed, |model, value| {
+            model.protocol.reverses_ids = switch(value)?;
             Ok(())
         })
         .reducible()
+}
+
+/// Reads the value of a bound that is either off or on.
+pub(crate) fn switch(value: u64) -> Result<bool, String> {
+    bool::try_from(value).map_err(|_| "at most 1".to_owned())
 }
 
 /// Returns the part of the check that does not depend on the network.
@@ -198,6 +206,7 @@ pub(crate) fn model(table: &Arc<Table>, scenario: &Scenario, features: &Features
             .map(|it| it.model),
         records_unknown_outcomes: scenario.expect.is_some(),
         merges: true,
+        reverses_ids: false,
         has_connections: features.has_connections,
         timer_coverage: Arc::default(),
     };

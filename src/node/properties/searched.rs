@@ -46,7 +46,7 @@ pub(super) fn with_properties(
     let may_have_view = features.has_view || features.has_failed;
     for property in Property::all(scenario, features) {
         check = with_property(check, &property, has_free_calls);
-        check = with_premises(check, &property, scenario);
+        check = with_premises(check, &property);
     }
     if scenario.converges && !may_have_view {
         let message = "`converges` needs a `view`, and the node has none at its start; give it one, or set `converges = false`";
@@ -77,12 +77,8 @@ fn with_property(check: Check<Model>, property: &Property, has_free_calls: bool)
         .explains(move |model, state| Searched { model, state }.explanation(&property))
 }
 
-fn with_premises(
-    mut check: Check<Model>,
-    property: &Property,
-    scenario: &Scenario,
-) -> Check<Model> {
-    for (omission, premise) in property.premises(scenario) {
+fn with_premises(mut check: Check<Model>, property: &Property) -> Check<Model> {
+    for (omission, premise) in property.premises() {
         check = check.premise(omission, move |model, state| {
             premise.holds(&Searched { model, state })
         });

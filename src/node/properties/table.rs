@@ -77,8 +77,8 @@ pub(crate) enum Premise {
     Reply,
     Message,
     SuccessfulCalls(CallsPredicate),
-    /// The cluster has at least this number of nodes.
-    Nodes(u8),
+    /// The cluster has two or more nodes.
+    Peers,
 }
 
 impl Premise {
@@ -91,7 +91,7 @@ impl Premise {
         match self {
             Premise::Call => cluster.has_made_call(),
             Premise::Reply => cluster.operations().replies().next().is_some(),
-            Premise::Nodes(min) => cluster.nodes() >= min,
+            Premise::Peers => cluster.nodes() > 1,
             Premise::Message => !cluster.is_quiet(),
             Premise::SuccessfulCalls(holds) => holds(&successful(cluster.operations())),
         }
@@ -155,7 +155,7 @@ impl Property {
     }
 
     /// Returns the premises, each after the omission that applies if it never holds.
-    pub(crate) fn premises(&self, scenario: &Scenario) -> Vec<(Omission, Premise)> {
+    pub(crate) fn premises(&self) -> Vec<(Omission, Premise)> {
         let vacuous = |why| Omission::vacuous(self.name(), why);
         match self {
             Property::Predicate(it) if it.reads_calls && it.kind == Kind::Always => {
@@ -168,10 +168,11 @@ impl Property {
                 vacuous("no message is sent; add a call that sends one"),
                 Premise::Message,
             )],
-            // A scenario that is written for one node asks for no comparison.
             Property::Converges => vec![(
-                vacuous("no two replicas were compared; use at least 2"),
-                Premise::Nodes(scenario.node_count().min(2)),
+                vacuous(
+                    "no two views were compared; use at least 2 nodes, or set `converges = false`",
+                ),
+                Premise::Peers,
             )],
             _ => Vec::new(),
         }

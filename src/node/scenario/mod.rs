@@ -85,7 +85,7 @@ pub struct Scenario {
     partitions: u8,
     data_losses: u8,
     pub(crate) backups: u8,
-    pub(crate) power_loss: bool,
+    pub(crate) power_loss: Option<bool>,
     faulty_nodes: Option<Vec<usize>>,
     order: Order,
     pub(crate) slow_timers: bool,
@@ -170,7 +170,7 @@ impl Default for Scenario {
             partitions: 0,
             data_losses: 0,
             backups: 0,
-            power_loss: false,
+            power_loss: None,
             faulty_nodes: None,
             order: Order::Any,
             slow_timers: false,
@@ -278,7 +278,7 @@ impl Scenario {
     ///
     /// If it has a key that would have no effect on them.
     pub(crate) fn validate_without_machine(&self) -> Result<(), String> {
-        let key = if self.power_loss {
+        let key = if self.power_loss == Some(true) {
             "power_loss"
         } else if self.clock_skew.is_some() {
             "clock_skew"
@@ -319,7 +319,10 @@ impl Scenario {
         self.validate_levels()?;
         self.validate_timers()?;
         let why = "`power_loss` turns some crashes into power losses, so it needs `crashes`";
-        ensure(!self.power_loss || self.crashes > 0, why.to_owned())?;
+        ensure(
+            self.power_loss != Some(true) || self.crashes > 0,
+            why.to_owned(),
+        )?;
         let why = "`backups` lets a data loss restore an older disk, so it needs `data_losses`";
         ensure(self.backups == 0 || self.data_losses > 0, why.to_owned())?;
         let mut faulty = self.faulty_nodes.iter().flatten();

@@ -745,8 +745,8 @@ impl Execution for Cluster {
         if !self.may_crash_during(event) {
             event.crash_point = 0;
         }
-        event.is_power_loss &= self.plan.scenario.power_loss
-            && (event.crash_point > 0 || event.kind == EventKind::Crash);
+        event.is_power_loss &=
+            self.may_lose_power() && (event.crash_point > 0 || event.kind == EventKind::Crash);
         self.has_timed_out = false;
         let was_booting = self.is_booting();
         let before = self.now;

@@ -19,6 +19,8 @@ use crate::json::stable_hash;
 /// The bound that marks the counterexample of a machine, and holds its maximum lateness.
 const MAX_LATENESS: &str = "max_lateness_ms";
 const DEFAULT_LATENESS_MS: u64 = 4;
+/// The bound that is 1 in a counterexample whose crashes could be power losses. Earlier releases had none by default.
+const POWER_LOSS: &str = "power_loss";
 
 /// The maximums up to which a walk draws the crash points of one kind of event. Within a walk, all those points are
 /// equally likely, so that the early ones do not spend the budget before a late one strikes.
@@ -39,22 +41,36 @@ pub(crate) struct Machine {
 
 impl Machine {
     /// Returns the machine of a scope, unless the scope is that of a counterexample that was found without one.
-    pub(super) fn of(scenario: &Scenario, scope: &Scope, is_default_drift: bool) -> Option<Self> {
-        let max_lateness = if scope.is_fixed(SEED) {
+    pub(super) fn of(
+        scenario: &Scenario,
+        scope: &Scope,
+        is_default_drift: bool,
+        has_crashes: bool,
+    ) -> Option<Self> {
+        let is_saved = scope.is_fixed(SEED);
+        let max_lateness = if is_saved {
             scope.bound(MAX_LATENESS)?
         } else if is_default_drift {
             DEFAULT_LATENESS_MS
         } else {
             0
         };
+        let default_power_loss = if is_saved {
+            scope.bound(POWER_LOSS) == Some(1)
+        } else {
+            has_crashes
+        };
         Some(Machine {
             max_lateness,
-            power_loss: scenario.power_loss,
+            power_loss: scenario.power_loss.unwrap_or(default_power_loss),
         })
     }
 
-    pub(super) fn recorded_bound(self) -> (&'static str, u64) {
-        (MAX_LATENESS, self.max_lateness)
+    pub(super) fn recorded_bounds(self) -> Vec<(&'static str, u64)> {
+        vec![
+            (MAX_LATENESS, self.max_lateness),
+            (POWER_LOSS, self.power_loss.into()),
+        ]
     }
 
     pub(super) fn restrictions(self, scenario: &Scenario, has_crashes: bool) -> Vec<Restriction> {
@@ -104,6 +120,11 @@ impl Cluster {
         let wanted = Duration::from_nanos(self.now.saturating_add(event.skew));
         let earliest = self.free_dates().min().unwrap_or(wanted).max(min);
         wanted.clamp(min, earliest + self.plan.scenario.max_skew())
+    }
+
+    /// Returns whether a crash may be a power loss.
+    pub(super) fn may_lose_power(&self) -> bool {
+        self.plan.machine.is_some_and(|machine| machine.power_loss)
     }
 
     /// Returns whether an event may crash its node in the middle of its step.
@@ -157,7 +178,7 @@ impl Cluster {
         {
             event.crash_point = random.random_range(1..=max);
         }
-        event.is_power_loss = self.plan.scenario.power_loss && random.random_ratio(2, 3);
+        event.is_power_loss = self.may_lose_power() && random.random_ratio(2, 3);
     }
 
     /// Returns one of `options`, which is the same for a kind of event throughout a walk. Lists of different lengths

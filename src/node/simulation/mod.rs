@@ -26,7 +26,8 @@ use concord_search::model::Bounds;
 use concord_search::omission::Omission;
 use concord_search::restriction::Restriction;
 use concord_search::simulator::{
-    Activity, EventKind, Execution, Methods, Profile, Purpose, Scope, Setup, Simulator, Work,
+    Activity, EventKind, Execution, Methods, Profile, Purpose, REVERSED_IDS, Scope, Setup,
+    Simulator, Work,
 };
 
 pub(crate) use ids::IdOrder;
@@ -202,7 +203,7 @@ impl NodeSimulator {
         let properties = Property::all(scenario, features);
         let mut premises = Vec::new();
         for property in &properties {
-            for (omission, premise) in property.premises(scenario) {
+            for (omission, premise) in property.premises() {
                 premises.push(Required {
                     property: Some(property.name()),
                     omission: Box::leak(Box::new(omission)),
@@ -262,8 +263,9 @@ impl NodeSimulator {
                 },
             );
         }
-        let machine =
-            Machine::of(scenario, scope, is_default_drift).filter(|_| self.features.has_machine);
+        let has_crashes = model.bounds.faults.crashes > 0;
+        let machine = Machine::of(scenario, scope, is_default_drift, has_crashes)
+            .filter(|_| self.features.has_machine);
         // A machine's programs draw real UUIDs, from the seeds of their steps.
         let id_order = match machine {
             Some(_) => IdOrder::Fixed,
@@ -303,6 +305,10 @@ impl Simulator for NodeSimulator {
         self.runtime.work()
     }
 
+    fn can_reverse_ids(&self) -> bool {
+        self.runtime.takes_id_seed()
+    }
+
     fn profile(&self, scope: &Scope) -> Profile {
         let plan = self.plan(scope);
         let scenario = &self.scenario;
@@ -318,7 +324,7 @@ impl Simulator for NodeSimulator {
         kinds.extend((nodes > 1).then_some(EventKind::Deliver));
         let unlimited = faults.clone().filter(|budget| budget.2.is_none());
         let mut lifted = Vec::from_iter(unlimited.map(|(_, name, _)| name));
-        lifted.extend([CLOCK_DRIFT, UNMERGED, "timer_messages"]);
+        lifted.extend([CLOCK_DRIFT, UNMERGED, REVERSED_IDS, "timer_messages"]);
         let mut limits =
             Vec::from_iter(faults.filter_map(|(_, name, max)| Some(format!("{name}={}", max?))));
         match plan.workload {
@@ -364,8 +370,10 @@ impl Simulator for NodeSimulator {
             kinds,
             settle_steps,
             lifted,
-            recorded_bound: (plan.machine.map(Machine::recorded_bound))
-                .or(plan.id_order.recorded_bound()),
+            recorded_bounds: match plan.machine {
+                Some(machine) => machine.recorded_bounds(),
+                None => Vec::from_iter(plan.id_order.recorded_bound()),
+            },
             has_crash_points: plan.machine.is_some(),
             premises: premises.map(|it| it.omission).collect(),
             is_audited: scenario.audit,

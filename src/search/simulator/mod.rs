@@ -30,6 +30,8 @@ pub use similarity::similarity;
 pub const SEED: &str = "simulation_seed";
 /// The bound on the number of nodes.
 pub const REPLICAS: &str = "replicas";
+/// The name of the bound that reverses the order of the nodes' fresh ids in a search or a proof, if it is 1.
+pub const REVERSED_IDS: &str = "reversed_ids";
 /// The last crash point of a step that is ever tried.
 pub const MAX_CRASH_POINT: u32 = 512;
 /// The advice for nondeterminism whose source is unknown.
@@ -72,8 +74,8 @@ pub struct Profile {
     pub settle_steps: usize,
     /// The names of the model's bounds that runs may exceed.
     pub lifted: Vec<&'static str>,
-    /// The name and the value of a further bound that a counterexample needs for its replay.
-    pub recorded_bound: Option<(&'static str, u64)>,
+    /// The further bounds that a counterexample needs for its replay, whatever the defaults are by then.
+    pub recorded_bounds: Vec<(&'static str, u64)>,
     /// Whether a crash can strike inside a step.
     pub has_crash_points: bool,
     /// Whether some runs are replayed, to check that the nodes are deterministic.
@@ -132,6 +134,11 @@ pub trait Simulator: Send + Sync {
     /// Returns the steps that a check explores beyond a scope, if there are any.
     fn probe(&self, _scope: &Scope) -> Option<Probe> {
         None
+    }
+
+    /// Returns whether the bound [`REVERSED_IDS`] has an effect on the model's nodes.
+    fn can_reverse_ids(&self) -> bool {
+        false
     }
 
     /// Describes the executions within a scope.

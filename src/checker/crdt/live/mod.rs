@@ -211,7 +211,7 @@ impl Simulator for LiveSimulator {
         let depends_on_count =
             self.data_type.takes_count() || invariant::has_global(&self.invariants);
         Profile {
-            recorded_bound: None,
+            recorded_bounds: Vec::new(),
             has_crash_points: false,
             nodes: replicas..=if is_open {
                 replicas.max(MAX_DRAWN_REPLICAS)

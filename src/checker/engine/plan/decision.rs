@@ -36,8 +36,8 @@ pub(super) struct Decision<'a> {
     pub(super) plan: &'a Plan<'a>,
     pub(super) search: Search<'a>,
     pub(super) stopwatch: &'a dyn Stopwatch,
-    /// The bound that differs from the model's own, if any.
-    pub(super) change: Option<Change>,
+    /// The bounds that differ from the model's own.
+    pub(super) changes: Vec<Change>,
     /// Whether the automatic method may try a proof. The method `pairs` ignores it.
     pub(super) may_prove: bool,
     /// The remaining work, if that limits the decision instead of the time. The prover then runs before the search.
@@ -46,7 +46,7 @@ pub(super) struct Decision<'a> {
 
 impl Decision<'_> {
     pub(super) fn run(&self, models: &mut Models<'_, '_>) -> Result<Findings, SearchError> {
-        let model = models.audited(self.change.as_slice());
+        let model = models.audited(&self.changes);
         let is_forced = model.options.method == Method::Pairs;
         let is_wanted = is_forced || model.options.method == Method::Auto && self.may_prove;
         // A variant needs a counterexample and a mistake in the model needs an error, and only a search yields these.
@@ -71,7 +71,7 @@ impl Decision<'_> {
         pacer: &Pacer<'_>,
         models: &mut Models<'_, '_>,
     ) -> Result<Findings, SearchError> {
-        let changes = self.change.as_slice();
+        let changes = self.changes.as_slice();
         let short = (!pacer.is_forced).then(|| self.short_search(models.with(changes)));
         // The short search reports nothing to the observer, so the whole search has to find that result again.
         if short.as_ref().is_some_and(is_final) {
@@ -118,7 +118,7 @@ impl Decision<'_> {
             pacer,
             ..self.search
         };
-        let mut changes = self.change.as_slice().to_vec();
+        let mut changes = self.changes.clone();
         let model = models.audited(&changes);
         let mut first = search.run_on(model, self.plan.backend)?;
         first.changes.clone_from(&changes);

@@ -2,6 +2,7 @@
 
 mod cuts;
 mod decision;
+mod id_order;
 pub(super) mod pacing;
 mod probing;
 pub(crate) mod stages;
@@ -478,11 +479,11 @@ impl<'a> Execution<'a, '_, '_> {
                 ..self.plan.search
             },
             stopwatch: self.stopwatch,
-            change,
+            changes: Vec::from_iter(change),
             work,
             may_prove: self.plan.may_prove && previous.is_none_or(|it| it.proof().is_some()),
         };
-        let findings = decision.run(&mut self.models)?;
+        let findings = decision.run_in_both_orders(&mut self.models)?;
         // Half the expected time: a search that may just finish is worth starting.
         let growth = previous.map_or(1.0, |it| findings.size() as f64 / it.size() as f64 / 2.0);
         self.estimate = time::share(now().saturating_sub(started), growth);

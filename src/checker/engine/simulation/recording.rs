@@ -67,7 +67,7 @@ pub(super) fn save(
     bounds.retain(|name, _| !system.profile.lifted.contains(&name.as_str()));
     bounds.insert(REPLICAS.to_owned(), script.nodes.into());
     bounds.insert(SEED.to_owned(), script.seed.into());
-    if let Some((name, value)) = system.profile.recorded_bound {
+    for &(name, value) in &system.profile.recorded_bounds {
         bounds.insert(name.to_owned(), value.into());
     }
     let recording = record(model, system, script, bounds, property);

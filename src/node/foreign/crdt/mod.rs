@@ -6,6 +6,7 @@ mod live;
 mod replica;
 mod table;
 
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Once};
 
 use concord_checker::Check;
@@ -17,7 +18,7 @@ use concord_search::limits::Limits;
 use concord_search::omission::Omission;
 use concord_search::restriction::Restriction;
 use concord_search::simulator::{
-    Activity, Execution, Fact, Methods, Probe, Profile, Scope, Setup, Simulator, Work,
+    Activity, Execution, Fact, Methods, Probe, Profile, REVERSED_IDS, Scope, Setup, Simulator, Work,
 };
 
 use self::live::Live;
@@ -29,10 +30,10 @@ use crate::foreign::session::Sessions;
 use crate::foreign::side_messages::SideMessages;
 use crate::foreign::{Scenario, specifications};
 use crate::json::Json;
-use crate::properties::Features;
+use crate::properties::{Features, switch};
 use crate::scenario::{CrdtOptions, Delivery};
 use crate::simulation::{IdOrder, LiveRuntime as _};
-use crate::table::Table;
+use crate::table::{Step, Table};
 
 /// The size of the search that precedes the walks.
 const VALIDATED_OPERATIONS: usize = 2;
@@ -54,10 +55,17 @@ pub(crate) fn check(
     let fixed_ops: Option<Arc<[Json]>> = (!features.has_ops).then(|| calls.into());
     let side_messages = Arc::new(SideMessages::new(Arc::clone(table)));
     let is_causal = delivery(options) == crdt::Delivery::Causal;
+    // The model only knows a function that creates replicas, so its parameter lives beside it.
+    let reverses_ids = Arc::new(AtomicBool::new(false));
     let memoized = |side_messages: Option<Arc<SideMessages>>| {
         let steps = Arc::clone(table);
+        let reverses_ids = Arc::clone(&reverses_ids);
         let start = move |node, nodes| {
-            Memoized::start(&steps, side_messages.clone(), is_causal, node, nodes)
+            let start = Step {
+                reverses_ids: reverses_ids.load(Relaxed),
+                ..Step::start(node, nodes)
+            };
+            Memoized::start(&steps, side_messages.clone(), is_causal, &start)
         };
         convergence(start, table, scenario, options, fixed_ops.clone())
     };
@@ -96,7 +104,12 @@ pub(crate) fn check(
     if features.predicates.iter().any(|it| it.reads_calls) {
         restrictions.push(Restriction::NoHistoryInvariants);
     }
-    let mut check = searched_model.check();
+    let is_reversed = Arc::clone(&reverses_ids);
+    let mut check = searched_model.check().parameter_fn(
+        REVERSED_IDS,
+        move |_| is_reversed.load(Relaxed).into(),
+        move |_, value| switch(value).map(|enabled| reverses_ids.store(enabled, Relaxed)),
+    );
     for restriction in &restrictions {
         check = check.restriction(restriction.clone());
     }
@@ -247,6 +260,10 @@ impl Simulator for Validated {
         searched.or_else(|| self.simulator.probe(scope))
     }
 
+    fn can_reverse_ids(&self) -> bool {
+        self.sessions.takes_id_seed()
+    }
+
     fn profile(&self, scope: &Scope) -> Profile {
         self.once.call_once_force(|_| (self.validate)());
         let mut profile = self.simulator.profile(scope);
@@ -256,7 +273,8 @@ impl Simulator for Validated {
         profile
             .restrictions
             .extend(id_order.restriction(&self.table));
-        profile.recorded_bound = id_order.recorded_bound();
+        profile.lifted.push(REVERSED_IDS);
+        profile.recorded_bounds.extend(id_order.recorded_bound());
         profile
     }
 

@@ -45,12 +45,11 @@ impl Memoized {
         table: &Arc<Table>,
         side_messages: Option<Arc<SideMessages>>,
         is_causal: bool,
-        node: u8,
-        nodes: u8,
+        start: &Step,
     ) -> Self {
         Memoized {
             table: Arc::clone(table),
-            state: react(table, &Step::start(node, nodes)).0,
+            state: react(table, start).0,
             side_messages,
             is_causal,
         }

@@ -8,6 +8,7 @@ use concord_search::counterexample::rerun::Rerun;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::limits::Limits;
 use concord_search::model::{Description, DynModel, Options, Settings};
+use concord_search::simulator::REVERSED_IDS;
 
 use super::{Rechecker, recheck};
 use crate::engine::plan::OVERTAKEN;
@@ -24,7 +25,7 @@ pub(crate) fn rerun(
     // A check changes these bounds by itself.
     let mut automatic = Vec::from_iter(model.deepening().iter().map(|it| it.bound));
     automatic.extend(OpenBound::of(&model).map(|it| it.name));
-    automatic.push(OVERTAKEN);
+    automatic.extend([OVERTAKEN, REVERSED_IDS]);
     let mut settings = Settings::default();
     let mut larger = Vec::new();
     for (name, saved) in &recorded.bounds {
