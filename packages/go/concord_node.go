@@ -8,13 +8,11 @@
 package concord
 
 import (
+	"bytes"
 	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
-	goast "go/ast"
-	goparser "go/parser"
-	gotoken "go/token"
 	"io"
 	"math"
 	"os"
@@ -36,6 +34,13 @@ var answerOutput = func() *os.File {
 	}
 	return reserveStdout()
 }()
+
+// The profile must include the real timers that start before Run.
+func init() {
+	if answerOutput != nil {
+		runtime.MemProfileRate = 1
+	}
+}
 
 // reserveStdout returns the file for answers, and sends all later prints to standard error.
 func reserveStdout() *os.File {
@@ -96,9 +101,10 @@ type Node[D, V any] struct {
 	// The number of ids that the node has drawn, or nil if the command does not count them.
 	freshIDs *int
 	// The seed of the order of fresh ids, which only a walk has.
-	idSeed *uint32
-	// The background sites in the folder of each handler that has run.
-	sites map[string]backgroundSites
+	idSeed     *uint32
+	realTimers realTimerProfile
+	// The work that was running before Run, or "".
+	earlierWork string
 }
 
 // A node of a simulation, between two requests.
@@ -192,7 +198,6 @@ func NewNode[D, V any]() *Node[D, V] {
 		observers:         map[string]func() any{},
 		start:             func() error { return nil },
 		instances:         map[int]nodeInstance[D, V]{},
-		sites:             map[string]backgroundSites{},
 	}
 }
 
@@ -350,6 +355,11 @@ func (n *Node[D, V]) Run() error {
 	if answerOutput == nil {
 		answerOutput = reserveStdout()
 	}
+	// With one processor, a new goroutine runs only when the handler waits, and not by luck.
+	runtime.GOMAXPROCS(1)
+	runtime.MemProfileRate = 0
+	n.realTimers.isLinked = linksAfterFunc()
+	n.earlierWork = n.findEarlierWork()
 	decoder, encoder := json.NewDecoder(os.Stdin), json.NewEncoder(answerOutput)
 	for {
 		var request nodeRequest
@@ -530,12 +540,12 @@ func (n *Node[D, V]) apply(input nodeInput) error {
 		for name, period := range n.periodic {
 			n.timers[name] = period
 		}
-		return n.runHandler(n.start, n.start)
+		return n.runHandler(n.start)
 	case "timer":
 		if _, isPeriodic := n.periodic[input.Name]; !isPeriodic {
 			n.CancelTimer(input.Name)
 		}
-		return n.runHandler(n.timerHandlers[input.Name], n.timerHandlers[input.Name])
+		return n.runHandler(n.timerHandlers[input.Name])
 	}
 	var body struct{ Type string }
 	if json.Unmarshal(input.Body, &body) != nil || n.handlers[body.Type] == nil {
@@ -546,209 +556,148 @@ func (n *Node[D, V]) apply(input nodeInput) error {
 		src = fmt.Sprint("c", input.ID)
 	}
 	handler := n.handlers[body.Type]
-	return n.runHandler(handler, func() error { return handler(Message{Src: src, Dest: n.id, Body: input.Body}) })
+	return n.runHandler(func() error { return handler(Message{Src: src, Dest: n.id, Body: input.Body}) })
 }
 
-// runHandler runs a handler by `run`. It ends the check if that leaves work which would change the node outside any step.
-func (n *Node[D, V]) runHandler(handler any, run func() error) error {
-	address := reflect.ValueOf(handler).Pointer()
-	file, _ := runtime.FuncForPC(address).FileLine(address)
-	folder := filepath.Dir(file)
-	if _, isKnown := n.sites[folder]; !isKnown {
-		n.sites[folder] = findBackgroundSites(folder)
+// runHandler runs a handler. It ends the check if that leaves work which no step would include.
+func (n *Node[D, V]) runHandler(handler func() error) error {
+	if n.earlierWork != "" {
+		refuseWork(n.earlierWork+" was started before Run", "remove it")
 	}
-	site, err := n.sites[folder].watch(run)
-	if site != "" {
-		problem := "a handler left a goroutine or real timer that changes the node after its step"
-		panic(unsupportedStep(fmt.Sprintf("%s, at %s; use SetTimer", problem, filepath.Base(site))))
+	// A step that has failed, or has lacked a choice, may have left work that it had no chance to end.
+	goroutines, timers := runtime.NumGoroutine(), n.realTimers.pending
+	if err := n.realTimers.record(handler); err != nil {
+		return err
 	}
-	return err
+	if runtime.NumGoroutine() > goroutines && !n.goroutinesEnd(goroutines) {
+		refuseWork("a goroutine is still running after its step", "wait for it there")
+	}
+	if n.realTimers.pending > timers {
+		refuseWork("a timer of time.AfterFunc is still set or stored after its step", "stop and drop it there")
+	}
+	return nil
 }
 
-// The places, as "file:line", that start work which changes a node, and which nothing awaits or stops.
-type backgroundSites struct{ goroutines, timers []string }
+func refuseWork(problem, remedy string) {
+	panic(unsupportedStep(fmt.Sprintf("%s, so no check can explore it; %s, or use SetTimer", problem, remedy)))
+}
 
-// watch runs a handler, and returns a site that it has executed, or "".
-func (sites backgroundSites) watch(run func() error) (string, error) {
-	if len(sites.timers) > 0 {
-		// Go lists no timers, but the heap profile shows where one was allocated.
-		defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
-		runtime.MemProfileRate = 1
-	}
-	count := runtime.NumGoroutine()
-	if err := run(); err != nil {
-		return "", err
-	}
-	if len(sites.goroutines) > 0 && runtime.NumGoroutine() > count {
-		buffer := make([]byte, 1<<20)
-		stacks := string(buffer[:runtime.Stack(buffer, true)])
-		for _, site := range sites.goroutines {
-			if strings.Contains(stacks, site+" ") {
-				return site, nil
-			}
+// findEarlierWork names a piece of work that is running already, or returns "".
+func (n *Node[D, V]) findEarlierWork() string {
+	yieldUntil(1)
+	// The first stack is that of the caller. The main goroutine has no creator.
+	for _, stack := range strings.Split(goroutineStacks(), "\n\n")[1:] {
+		if _, creator, ok := strings.Cut(stack, "\ncreated by "); ok && !strings.HasPrefix(creator, "os/signal.") {
+			function, _, _ := strings.Cut(creator, "\n")
+			return "a goroutine of " + strings.Fields(function)[0]
 		}
 	}
-	if len(sites.timers) > 0 {
-		started := startedRealTimers()
-		for _, site := range sites.timers {
-			if started[site] {
-				return site, nil
-			}
-		}
+	if n.realTimers.update(); n.realTimers.pending > 0 {
+		return "a timer of time.AfterFunc"
 	}
-	return "", nil
+	return ""
 }
 
-// startedRealTimers returns the calls of time.AfterFunc in the heap profile, as "file:line".
-func startedRealTimers() map[string]bool {
-	// Only a collection publishes the profile.
-	runtime.GC()
+// The stack of a goroutine that has not begun lacks an offset after its line.
+var unstartedGoroutine = regexp.MustCompile(`\[runnable\]:\n.*\(\)\n.*:\d+\n`)
+
+// goroutinesEnd returns whether the new goroutines have done their work. One outlives the signal that it is done.
+func (n *Node[D, V]) goroutinesEnd(count int) bool {
+	data := func() string {
+		// The snapshot reports a state that is not JSON data.
+		text, _ := json.Marshal([]any{n.snapshot(), n.sends, n.replies})
+		return string(text)
+	}
+	before := data()
+	return !unstartedGoroutine.MatchString(goroutineStacks()) && yieldUntil(count) && data() == before
+}
+
+// yieldUntil lets other goroutines run, and returns whether at most count are left.
+func yieldUntil(count int) bool {
+	for turn := 0; turn < 100 && runtime.NumGoroutine() > count; turn++ {
+		runtime.Gosched()
+	}
+	return runtime.NumGoroutine() <= count
+}
+
+func goroutineStacks() string {
+	buffer := make([]byte, 1<<16)
+	return string(buffer[:runtime.Stack(buffer, true)])
+}
+
+// Go lists no timers, but the heap profile shows the live objects that time.AfterFunc has allocated.
+type realTimerProfile struct {
+	// Whether the program contains time.AfterFunc. The profile makes handlers about ten times slower.
+	isLinked bool
+	// The number of records at the last update.
+	records int
+	// Whether the program has ever called time.AfterFunc.
+	isUsed  bool
+	pending int
+}
+
+// linksAfterFunc returns whether the program may call time.AfterFunc. The linker drops the names of unused functions.
+func linksAfterFunc() bool {
+	path, _ := os.Executable()
+	program, err := os.ReadFile(path)
+	// A literal with the separators would find itself.
+	return err != nil || bytes.Contains(program, fmt.Appendf(nil, "%ctime.AfterFunc%c", 0, 0))
+}
+
+// record runs a handler with a profile of every allocation.
+func (profile *realTimerProfile) record(handler func() error) error {
+	if !profile.isLinked {
+		return handler()
+	}
+	runtime.MemProfileRate = 1
+	defer func() {
+		runtime.MemProfileRate = 0
+		profile.update()
+	}()
+	return handler()
+}
+
+func (profile *realTimerProfile) update() {
+	// A new place of allocation adds a record at once, so most programs need no collection.
+	if count, _ := runtime.MemProfile(nil, true); count != profile.records && !profile.isUsed {
+		profile.records = count
+		profile.isUsed, _ = findRealTimers()
+	}
+	if !profile.isUsed {
+		return
+	}
+	// Only a collection publishes the counts. The scheduler may hold on to a stopped timer during the first one.
+	for round, before := 0, profile.pending; round < 3; round++ {
+		runtime.GC()
+		if _, profile.pending = findRealTimers(); profile.pending <= before {
+			return
+		}
+	}
+}
+
+// The functions through which time.AfterFunc allocates a timer. Others allocate the scheduler's list of timers, which stays.
+var allocator = regexp.MustCompile(`^(runtime\.malloc|runtime\.newobject|time\.newTimer)`)
+
+// findRealTimers returns whether the heap profile has a call of time.AfterFunc, and the number of its live objects.
+func findRealTimers() (isUsed bool, live int) {
 	var records []runtime.MemProfileRecord
 	count, fits := runtime.MemProfile(nil, true)
 	for !fits {
-		records = make([]runtime.MemProfileRecord, 2*count)
+		records = make([]runtime.MemProfileRecord, count)
 		count, fits = runtime.MemProfile(records, true)
 	}
-	started := map[string]bool{}
-	for index := range records[:count] {
-		frames := runtime.CallersFrames(records[index].Stack())
-		for frame, more := frames.Next(); more; frame, more = frames.Next() {
-			if frame.Function == "time.AfterFunc" {
-				caller, _ := frames.Next()
-				started[fmt.Sprint(caller.File, ":", caller.Line)] = true
-			}
+	for _, record := range records[:count] {
+		frames := runtime.CallersFrames(record.Stack())
+		frame, _ := frames.Next()
+		for allocator.MatchString(frame.Function) {
+			frame, _ = frames.Next()
+		}
+		if frame.Function == "time.AfterFunc" {
+			isUsed = true
+			live += int(record.InUseObjects())
 		}
 	}
-	return started
-}
-
-// findBackgroundSites reads the sources in a folder. A running program cannot tell a watchdog from other work.
-func findBackgroundSites(folder string) (sites backgroundSites) {
-	folder, _ = filepath.Abs(folder)
-	_, library, _, _ := runtime.Caller(0)
-	isOwn := func(file os.FileInfo) bool {
-		return file.Name() != filepath.Base(library) && !strings.HasSuffix(file.Name(), "_test.go")
-	}
-	files := gotoken.NewFileSet()
-	// A program that runs without its sources has no known sites.
-	packages, _ := goparser.ParseDir(files, folder, isOwn, 0)
-	functions := sourceFunctions{}
-	for _, parsed := range packages {
-		goast.Inspect(parsed, functions.add)
-	}
-	place := func(position gotoken.Pos) string {
-		return fmt.Sprint(filepath.ToSlash(files.Position(position).Filename), ":", files.Position(position).Line)
-	}
-	for _, parsed := range packages {
-		goast.Inspect(parsed, func(node goast.Node) bool {
-			if start, ok := node.(*goast.GoStmt); ok && functions.changesNode(start.Call) {
-				sites.goroutines = append(sites.goroutines, place(start.Go))
-			}
-			return true
-		})
-	}
-	for _, body := range functions[""] {
-		var pending []string
-		goast.Inspect(body, func(node goast.Node) bool {
-			if call, ok := node.(*goast.CallExpr); ok {
-				if name := lastIdentifier(call.Fun); name == "Stop" {
-					pending = nil
-					return false
-				} else if name == "AfterFunc" && functions.changesNode(call) {
-					pending = append(pending, place(call.Lparen))
-				}
-			}
-			_, isNested := node.(*goast.FuncLit)
-			return !isNested
-		})
-		sites.timers = append(sites.timers, pending...)
-	}
-	sort.Strings(sites.goroutines)
-	sort.Strings(sites.timers)
-	return sites
-}
-
-// The bodies of the functions, methods and closures with each name. The empty name has all of them.
-type sourceFunctions map[string][]*goast.BlockStmt
-
-func (functions sourceFunctions) add(node goast.Node) bool {
-	switch node := node.(type) {
-	case *goast.FuncDecl:
-		if node.Body != nil {
-			functions[""] = append(functions[""], node.Body)
-			functions[node.Name.Name] = append(functions[node.Name.Name], node.Body)
-		}
-	case *goast.FuncLit:
-		functions[""] = append(functions[""], node.Body)
-	case *goast.AssignStmt:
-		if closure, ok := node.Rhs[0].(*goast.FuncLit); ok {
-			name := lastIdentifier(node.Lhs[0])
-			functions[name] = append(functions[name], closure.Body)
-		}
-	}
-	return true
-}
-
-// changesNode returns whether a call writes to a node's state, sends, or sets a timer. It excludes work that reports
-// its end to the handler, and a watchdog that ends the process. It misses a write through another variable.
-func (functions sourceFunctions) changesNode(call *goast.CallExpr) bool {
-	names := map[string]bool{}
-	sends, writes := false, false
-	var visit func(goast.Node) bool
-	visit = func(node goast.Node) bool {
-		switch node := node.(type) {
-		case *goast.AssignStmt:
-			for _, target := range node.Lhs {
-				writes = writes || isInState(target)
-			}
-		case *goast.IncDecStmt:
-			writes = writes || isInState(node.X)
-		case *goast.CallExpr:
-			if builtin, ok := node.Fun.(*goast.Ident); ok && (builtin.Name == "delete" || builtin.Name == "clear") {
-				writes = writes || len(node.Args) > 0 && isInState(node.Args[0])
-			}
-		case *goast.SendStmt:
-			sends = true
-		case *goast.UnaryExpr:
-			// The `Done` of a context reports nothing.
-			return node.Op != gotoken.ARROW
-		case *goast.Ident:
-			if !names[node.Name] {
-				names[node.Name] = true
-				for _, body := range functions[node.Name] {
-					goast.Inspect(body, visit)
-				}
-			}
-		}
-		return true
-	}
-	goast.Inspect(call, visit)
-	acts := names["Send"] || names["Reply"] || names["SetTimer"] || names["CancelTimer"]
-	exits := names["Exit"] || names["Fatal"] || names["Fatalf"] || names["Fatalln"] || names["panic"]
-	isAwaited := sends || names["close"] || names["Done"]
-	return !isAwaited && (acts || writes && !exits)
-}
-
-// isInState returns whether an expression is the field `Durable` or `Volatile`, or a part of one.
-func isInState(expression goast.Expr) bool {
-	switch expression := expression.(type) {
-	case *goast.SelectorExpr:
-		return expression.Sel.Name == "Durable" || expression.Sel.Name == "Volatile" || isInState(expression.X)
-	case *goast.IndexExpr:
-		return isInState(expression.X)
-	}
-	return false
-}
-
-// lastIdentifier returns "b" for the expressions `b` and `a.b`, and otherwise "".
-func lastIdentifier(expression goast.Expr) string {
-	switch expression := expression.(type) {
-	case *goast.Ident:
-		return expression.Name
-	case *goast.SelectorExpr:
-		return expression.Sel.Name
-	}
-	return ""
+	return isUsed, live
 }
 
 // randomBits returns the 32 random bits with this index. Close seeds give unrelated bits.

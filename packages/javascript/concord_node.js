@@ -8,7 +8,7 @@
 "use strict";
 
 const { AssertionError } = require("node:assert");
-const { createHook } = require("node:async_hooks");
+const { createHook, executionAsyncResource } = require("node:async_hooks");
 const { realpathSync } = require("node:fs");
 const path = require("node:path");
 const { pathToFileURL } = require("node:url");
@@ -279,7 +279,7 @@ class Node {
   run() {
     const writeAnswer = this.#background.watch(reserveStdout());
     readLines((line) => {
-      this.#background.checkUnchanged();
+      this.#background.beginRequest();
       const request = JSON.parse(line);
       if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
       this.nodeIds = Array.from({ length: request.nodes }, (_, index) => (this.#letterIds ? String.fromCharCode(97 + index) : `n${index}`));
@@ -430,72 +430,95 @@ class Node {
   }
 }
 
-/** Ends the check if a handler leaves a real timer, a promise or a callback that changes the node outside any step. */
+const LEFT_TIMER = "a real timer is still set after its step";
+
+/** Ends the check if the program has a real timer or a worker, or if a callback changes the node outside any step. */
 class BackgroundWork {
-  /** @type {any[] | undefined} The real timers of the running step. */
-  #timers;
-  /** @type {Set<string>} The source texts of the timers that have been examined. */
-  #examined = new Set();
-  /** Whether a step has left any work. */
-  #hasStarted = false;
-  /** @type {string | undefined} The node's data at the last answer, once such work has started. */
+  /** @type {any[]} The real timers that have started since the last check. */
+  #timers = [];
+  #isInStep = false;
+  /** Whether a step has left a promise or a callback. Loggers do, so these are refused only for their effect. */
+  #hasCallbacks = false;
+  /** @type {string | undefined} The node's data at the last answer, once there are such callbacks. */
   #answered;
-  #isRefused = false;
+  /** @type {string | undefined} */
+  #problem;
   #data;
+  #hook = createHook({ init: (_id, type, _trigger, resource) => this.#note(type, resource) });
 
   /** @param {() => unknown[]} data Returns everything that a step can change. */
   constructor(data) {
     this.#data = data;
+    // A test that imports the node keeps its timers to itself.
+    if (process.env.CONCORD_NODE) this.#hook.enable();
+  }
+
+  /** @type {(type: string, resource: any) => void} */
+  #note(type, resource) {
+    if (type === "Timeout") this.#timers.push(resource);
+    else if (type === "WORKER") this.#problem ??= "the program has started a worker thread";
+    // Every print schedules this callback.
+    else if (this.#isInStep && resource.callback?.name !== "afterWriteTick") this.#hasCallbacks = true;
   }
 
   /**
-   * Begins to record background work, and returns the function that writes answers.
+   * Returns the function that writes answers.
    * @param {(text: string) => void} write
    * @returns {(answer: Body) => void}
    */
   watch(write) {
-    /** @type {(id: number, type: string, trigger: number, resource: any) => void} */
-    const init = (_id, type, _trigger, resource) => {
-      if (type === "Timeout") this.#timers?.push(resource);
-      // Every print schedules this callback.
-      else if (this.#timers && resource.callback?.name !== "afterWriteTick") this.#hasStarted = true;
-    };
-    createHook({ init }).enable();
-    const unsupported = "a handler left a promise, callback or real timer that changes the node after its step; use `node.setTimer`";
+    this.#hook.enable();
+    // A timer may have fired before `run`, or may be calling it.
+    this.#timers = this.#timers.filter((timer) => !timer._destroyed && timer !== executionAsyncResource());
     /** @param {Body} answer */
     const finish = (answer) => {
-      this.checkUnchanged();
-      write(`${JSON.stringify(this.#isRefused ? { unsupported } : answer)}\n`);
+      this.#checkTimers(LEFT_TIMER);
+      this.#checkUnchanged();
+      const unsupported = this.#problem && `${this.#problem}, so no check can explore it; use \`node.setTimer\` instead`;
+      write(`${JSON.stringify(unsupported ? { unsupported } : answer)}\n`);
     };
     return (answer) => {
-      if (!this.#hasStarted) return finish(answer);
+      this.#checkTimers(LEFT_TIMER);
+      if (!this.#hasCallbacks) return finish(answer);
       this.#answered = this.#text();
       // The step's promises and immediate callbacks run first.
       setImmediate(finish, answer);
     };
   }
 
-  /** @param {() => void} handle */
-  step(handle) {
-    /** @type {any[]} */
-    const timers = (this.#timers = []);
-    try {
-      handle();
-    } finally {
-      this.#timers = undefined;
-    }
-    for (const timer of timers.filter(isPending)) {
-      const source = String(timer._onTimeout);
-      if (this.#examined.has(source)) continue;
-      this.#examined.add(source);
-      this.#hasStarted = true;
-      this.#isRefused ||= changesNode([timer._onTimeout, ...(timer._timerArgs ?? [])], this.#data());
-    }
+  /** Checks the work that has started or run since the last answer. */
+  beginRequest() {
+    const problem = "a real timer was started outside every handler";
+    this.#checkTimers(problem);
+    // The hook has not seen a timer that is older than the node.
+    if (process.getActiveResourcesInfo().includes("Timeout")) this.#problem ??= problem;
+    this.#checkUnchanged();
   }
 
-  /** Checks that nothing has changed the node since the last answer. */
-  checkUnchanged() {
-    this.#isRefused ||= this.#answered !== undefined && this.#answered !== this.#text();
+  /** @param {() => void} handle */
+  step(handle) {
+    this.#isInStep = true;
+    try {
+      handle();
+    } catch (error) {
+      // A step that fails, or that lacks a choice, has had no chance to clear its timers.
+      for (const timer of this.#timers) clearTimeout(timer);
+      throw error;
+    } finally {
+      this.#isInStep = false;
+    }
+    this.#checkTimers(LEFT_TIMER);
+  }
+
+  /** @param {string} problem */
+  #checkTimers(problem) {
+    // Only clearing a timer removes its callback, so this also finds one that has fired since.
+    if (this.#timers.splice(0).some((timer) => timer._onTimeout)) this.#problem ??= problem;
+  }
+
+  #checkUnchanged() {
+    if (this.#answered === undefined || this.#answered === this.#text()) return;
+    this.#problem ??= "a promise or callback has changed the node after its step";
   }
 
   #text() {
@@ -506,114 +529,6 @@ class BackgroundWork {
       return "";
     }
   }
-}
-
-/** @param {any} timer */
-function isPending(timer) {
-  return !timer._destroyed;
-}
-
-const STRING_OR_COMMENT = /"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\[^]|[^`\\])*`|\/\/.*|\/\*[^]*?\*\//g;
-/** A name that is neither a property nor the key of an object literal. */
-const VARIABLE = /(?<![^.]\.)\b[\w$]+\b(?!:)/g;
-const SUBSCRIPT = /\[(?:[^[\]]|\[[^[\]]*\])*\]/g;
-/** The targets of prefix operators, of assignments, and of the methods that change an array. */
-const WRITES = [
-  /(?<=\bdelete |\+\+|--|\bObject\.assign\()[\w$.]+/g,
-  /[\w$.]+(?=\s*(?:[-+*/%|&?]*=[^=>]|\+\+|--))/g,
-  /[\w$.]+\.(?:push|pop|shift|unshift|splice|sort|reverse|fill)(?=\()/g,
-];
-
-/**
- * Returns whether the source of a callback, or of a function that it names, writes to the node's state, sends, or sets
- * a timer. It misses a write through a local variable or a parameter.
- * @param {unknown[]} roots The callback and its arguments.
- * @param {unknown[]} data
- */
-function changesNode(roots, data) {
-  const stored = new Map();
-  findShared(data, [], stored);
-  /** @type {Set<any>} */
-  const reached = new Set(roots);
-  /** @type {Set<string>} */
-  const names = new Set();
-  /** @type {Set<string>} The variables and properties that hold a part of the state. */
-  const aliases = new Set();
-  /** @type {(name: string, value: unknown) => unknown} */
-  const follow = (name, value) => (stored.has(value) ? aliases.add(name) : reached.add(value));
-  /** @type {string[][]} */
-  const written = [];
-  for (const value of reached) {
-    if (value === Node.prototype.send || value === Node.prototype.reply) return true;
-    if (typeof value === "function") {
-      const code = Function.prototype.toString.call(value).replace(STRING_OR_COMMENT, '""');
-      // A watchdog ends the process, so no step sees its changes.
-      if (/\bprocess\.(exit|kill|abort)\b/.test(code)) continue;
-      const variables = new Set(code.match(VARIABLE));
-      const captured = capturedValues(value, variables);
-      if (!captured) continue;
-      const hasNode = variables.has("this") || captured.some(([, item]) => item instanceof Node);
-      if (/\.(setTimer|cancelTimer)\(/.test(code) || (hasNode && /\.(send|reply)\(/.test(code))) return true;
-      written.push(...writtenPaths(code));
-      for (const name of code.match(/[\w$]+/g) ?? []) names.add(name);
-      for (const [name, item] of captured) follow(name, item);
-    } else if (typeof value === "object" && value !== null && !(value instanceof Node)) {
-      for (const owner of [value, Object.getPrototypeOf(value) ?? value]) {
-        for (const name of names) follow(name, Object.getOwnPropertyDescriptor(owner, name)?.value);
-      }
-    }
-  }
-  /** @type {(keys: string[]) => boolean} */
-  const isState = (keys) => keys.slice(1).some((key, index) => key === "durable" || key === "volatile" || aliases.has(keys[index]));
-  return written.some(isState);
-}
-
-/**
- * Returns the paths to which code writes, such as `["a", "b", "$"]` for `a.b[c] = 1`, unless it declares their variable.
- * @param {string} code
- */
-function writtenPaths(code) {
-  const locals = new Set(code.match(/(?<=\b(?:const|let|var) )[\w$]+/g));
-  const dotted = code.replace(SUBSCRIPT, ".$");
-  const paths = WRITES.flatMap((pattern) => dotted.match(pattern) ?? []).map((target) => target.split("."));
-  return paths.filter(([variable]) => !locals.has(variable));
-}
-
-/**
- * Returns the target of a bound function, or the variables with these names in a closure. Only a debugger can read them.
- * @param {Function} callback
- * @param {Set<string>} names
- * @returns {[name: string, value: unknown][] | undefined} Undefined for the function of a library.
- */
-function capturedValues(callback, names) {
-  if (!process.features.inspector) return [];
-  const session = new (require("node:inspector").Session)();
-  session.connect();
-  /** @type {Set<string>} The scripts of Node.js and of installed packages. */
-  const libraries = new Set();
-  session.on("Debugger.scriptParsed", ({ params }) => /^node:|\bnode_modules\b/.test(params.url) && libraries.add(params.scriptId));
-  session.post("Debugger.enable");
-  /** @type {(method: string, parameters: object) => any} A session within one thread opens no port, and answers at once. */
-  const ask = (method, parameters) => {
-    let answer;
-    session.post(`Runtime.${method}`, parameters, (_, result) => (answer = result));
-    return answer;
-  };
-  /** @type {(property: Body) => { result: Body[], internalProperties: Body[] }} */
-  const open = ({ value }) => ask("getProperties", { objectId: value.objectId, ownProperties: true });
-  const values = [callback];
-  Reflect.set(globalThis, "$concord", values);
-  const list = ask("evaluate", { expression: "$concord" }).result;
-  Reflect.deleteProperty(globalThis, "$concord");
-  const slots = open(open({ value: list }).result[0]).internalProperties;
-  const scopes = slots.filter(({ name }) => name === "[[Scopes]]").flatMap((slot) => open(slot).result);
-  const variables = scopes.filter(({ value }) => value.objectId && value.description !== "Global").flatMap((scope) => open(scope).result).filter(({ name }) => names.has(name));
-  const found = [...variables, ...slots.filter(({ name }) => name === "[[TargetFunction]]")];
-  const items = found.map(({ value }) => ({ objectId: value?.objectId }));
-  ask("callFunctionOn", { objectId: list.objectId, functionDeclaration: "Array.prototype.push", arguments: items });
-  session.disconnect();
-  const location = slots.find(({ name }) => name === "[[FunctionLocation]]");
-  return libraries.has(location?.value.value.scriptId) ? undefined : found.map(({ name }, index) => [name, values[index + 1]]);
 }
 
 /**

@@ -4,6 +4,7 @@ The node in `values` answers the requests directly, so a case needs no check.
 """
 
 import json
+import os
 import shlex
 import subprocess
 from collections.abc import Iterator
@@ -115,23 +116,18 @@ REFUSED: dict[str, list[tuple[str, list[str], str]]] = {
     ],
 }
 
-# The background work of a handler that leaves the node unchanged, and that which changes it.
+# The background work that a handler ends or that only logs, and that which it leaves running.
 HARMLESS_WORK = {
-    "all": ["watchdog", "idle_exit", "cancelled", "print", "print_summary"],
-    "python": ["joined", "pool", "awaited", "alarm", "print_alias", "print_argument"],
-    "javascript": ["log", "log_soon", "print_alias", "print_argument", "print_names", "sleep"],
-    "go": ["joined"],
+    "all": ["cancelled", "joined", "log"],
+    "python": ["pool", "awaited"],
+    "javascript": [],
+    "go": ["context"],
 }
 REFUSED_WORK = {
-    "python": [
-        *["expiry", "alias", "captured", "delete", "append", "late_send"],
-        *["thread", "future", "task", "call_later", "signal"],
-    ],
-    "javascript": [
-        *["expiry", "alias", "delete", "increment", "push", "late_send"],
-        *["election", "then", "immediate"],
-    ],
-    "go": ["expiry", "increment", "election", "goroutine"],
+    "all": ["timer", "thread"],
+    "python": ["short_timer", "short_thread", "future", "task", "call_later", "alarm"],
+    "javascript": ["short_timer", "then", "immediate"],
+    "go": ["short_thread"],
 }
 
 
@@ -164,6 +160,7 @@ def exchanges(language: str) -> Iterator[Exchange]:
         yield Exchange(put("assertion", place), "assertion", "too large")
         if language != "go":
             yield Exchange(put("false", place), "holds", "false")
+    yield Exchange(put("interrupted", "background"), "choose", "2")
     for name in (HARMLESS_WORK["all"] + HARMLESS_WORK[language]) * 2:
         yield Exchange(put(name, "background"), "state", "durable")
     yield from null_exchanges(language)
@@ -192,11 +189,15 @@ def null_exchanges(language: str) -> Iterator[Exchange]:
 
 def failures(language: str, command: str, folder: Path) -> list[str]:
     """Runs the node in `folder`, and describes each answer that differs from the expected one."""
-    found = mismatches(list(exchanges(language)), command, folder)
+    # The node's arguments name the work that it starts before `run`.
+    found = mismatches(list(exchanges(language)), f"{command} cancelled joined", folder)
     # A refusal ends a check, so each one needs its own process.
-    for name in REFUSED_WORK[language]:
-        request = {"inputs": put(name, "background")["inputs"] * 2}
-        found += mismatches([Exchange(request, "unsupported", "after its step")], command, folder)
+    for name in REFUSED_WORK["all"] + REFUSED_WORK[language]:
+        refusal = Exchange(put(name, "background"), "unsupported", "no check can explore")
+        found += mismatches([refusal], command, folder)
+    for name in REFUSED_WORK["all"]:
+        refusal = Exchange({}, "unsupported", "no check can explore")
+        found += mismatches([refusal], f"{command} {name}", folder)
     return found
 
 
@@ -204,7 +205,12 @@ def mismatches(cases: list[Exchange], command: str, folder: Path) -> list[str]:
     common: Json = {"protocol": 1, "node": 0, "nodes": 1, "state": None, "inputs": []}
     lines = "".join(f"{json.dumps(common | case.request)}\n" for case in cases)
     result = subprocess.run(
-        shlex.split(command), cwd=folder, input=lines, capture_output=True, encoding="utf-8"
+        shlex.split(command),
+        cwd=folder,
+        env=os.environ | {"CONCORD_NODE": "1"},
+        input=lines,
+        capture_output=True,
+        encoding="utf-8",
     )
     answers = result.stdout.splitlines()
     found = [

@@ -9,23 +9,20 @@ Snapshots and messages keep the order of each dict, so dicts that differ in orde
 
 from __future__ import annotations
 
-import ast
+import _thread
+import gc
 import inspect
 import json
-import linecache
 import math
 import os
 import signal
 import sys
 import threading
-import time
 import traceback
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Iterator
-from contextlib import suppress
 from dataclasses import dataclass
-from functools import cache, partial, reduce, wraps
+from functools import cache, reduce, wraps
 from operator import getitem
-from types import CodeType, FunctionType, MethodType
 from typing import Any, TextIO, TypeVar
 
 Body = dict[str, Any]
@@ -50,11 +47,6 @@ _Path = list[Any]
 _Instance = tuple[Body, Body, dict[str, float | None], float | None, int | None, int | None]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 _CONTAINERS = (dict, list)
-# The methods that change a node, those that change JSON data, and the functions that end a process.
-_ACTIONS = {"send", "reply", "set_timer", "cancel_timer"}
-_MUTATORS = {"append", "clear", "extend", "insert", "pop", "popitem", "remove", "reverse"}
-_MUTATORS |= {"setdefault", "sort", "update", "__delitem__", "__setitem__"}
-_EXITS = {"_exit", "exit", "kill"}
 _encode = json.JSONEncoder(allow_nan=False).encode
 _decode = json.JSONDecoder().raw_decode
 
@@ -101,8 +93,6 @@ class Node:
         # The subclasses of dict and list that a state has had, which may explain an exception.
         self._subclasses: set[str] = set()
         self._instances: dict[int, _Instance] = {}
-        # The threads, tasks and real timers of this step, each with a test whether it is pending.
-        self._background: list[tuple[object, Callable[[], bool]]] = []
 
         # Under concord, the program may print before `run`. An importing test keeps its output.
         if "CONCORD_NODE" in os.environ:
@@ -225,7 +215,7 @@ class Node:
         if not __debug__ and os.environ.get("PYTHONOPTIMIZE"):
             sys.exit("PYTHONOPTIMIZE disables the node's `assert` statements; unset it")
         output = _reserve_stdout()
-        _watch_background(self._background)
+        background = _BackgroundWork()
         for line in sys.stdin.buffer:
             request = json.loads(line)
             if request["protocol"] != 1:
@@ -236,7 +226,7 @@ class Node:
             ]
             self._seed, self._time, self._choices, self._drawn = None, None, [], []
             is_step = request.get("invariant") is None
-            answer = self._answer(request) if is_step else self._check(request)
+            answer = self._answer(request, background) if is_step else self._check(request)
             if self._drawn:
                 answer["choices"] = self._drawn
             output.write(_encode(answer) + "\n")
@@ -262,7 +252,7 @@ class Node:
             return {"holds": result}
         return {"error": f"the invariant returned {_show(result)}, not True, False or a reason"}
 
-    def _answer(self, request: Body) -> Body:
+    def _answer(self, request: Body, background: _BackgroundWork) -> Body:
         self.node_id = self.node_ids[request["node"]]
         is_live = request.get("instance") is not None
         skip = (request.get("skip") or []) if is_live else []
@@ -271,17 +261,17 @@ class Node:
             # The audit relies on these steps running on live objects, with no copy between them.
             for step in [*self._load(request), *request["inputs"]]:
                 self._seed = step.get("seed") if is_live else None
-                self._background.clear()
                 self._is_handling = True
                 try:
-                    self._apply(step)
+                    with background:
+                        self._apply(step)
                 finally:
                     self._is_handling = False
-                self._refuse_background()
             state = None if "state" in skip else self._snapshot()
             timers = state["timers"] if state else _copy(self._listed_timers(), "timers")
             self._time, self._has_read_clock = request.get("time", self._time), False
-            observed = {k: _copy(get(), k) for k, get in self._observers.items() if k not in skip}
+            with background:
+                observed = {k: _copy(f(), k) for k, f in self._observers.items() if k not in skip}
         except _Needed as needed:
             return dict(needed.args[0])
         except Exception as error:
@@ -353,14 +343,6 @@ class Node:
                 known = f"a body must be a dict whose `type` is one of {sorted(self._handlers)}"
                 raise LookupError(f"no handler for {json.dumps(body)}; {known}")
             _require_finished(self._handlers[body["type"]](Message(src, self.node_id, body)))
-
-    def _refuse_background(self) -> None:
-        """Ends the check if the step has left work that would change the node outside any step."""
-        data = (self.durable, self.volatile, self._timers, self._sends, self._replies)
-        for work, is_pending in self._background:
-            if is_pending() and _changes_node(work, self) and not _ends_quietly(is_pending, data):
-                problem = "a handler left a thread, task or real timer that changes the node"
-                raise _Needed({"unsupported": f"{problem} after its step; use `node.set_timer`"})
 
     def _listed_timers(self) -> Any:
         if any(ms is not None for ms in self._timers.values()):
@@ -452,160 +434,106 @@ def _require_finished(result: object) -> None:
         raise TypeError(f"a handler cannot be async or a generator: it returned {_show(result)}")
 
 
-def _watch_background(started: list[tuple[object, Callable[[], bool]]]) -> None:
-    """Appends each thread, task and real timer that starts, with a test whether it is pending."""
+class _BackgroundWork:
+    """A context that ends the check if its code leaves work which no step would include."""
 
-    def watch(owner: Any, name: str, is_pending: Callable[[Any, Any], bool]) -> None:
-        original = getattr(owner, name)
+    def __init__(self) -> None:
+        # The name of each piece of work that has started, with a test whether it is left.
+        self._started: list[tuple[str, Callable[[], bool]]] = []
+        # The threads that were joined or cancelled. Any other ends in time only by luck.
+        self._ended: set[threading.Thread] = set()
+        # Importing these modules would slow down the start of every node.
+        self._futures = sys.modules.get("concurrent.futures")
+        self._earlier = self._find_earlier()
+        _after_call(threading.Thread, "join", self._note_join)
+        _after_call(threading.Timer, "cancel", lambda timer, _: self._ended.add(timer))
+        _after_call(_thread, "start_new_thread", lambda *_: self._add("a thread", lambda: True))
+        _after_call(threading.Thread, "start", self._note_thread)
+        if self._futures:
+            _after_call(self._futures.ThreadPoolExecutor, "submit", self._note_job)
+        if asyncio := sys.modules.get("asyncio"):
+            _after_call(asyncio.BaseEventLoop, "create_task", self._note_job)
+            for name in ["call_at", "call_soon", "call_soon_threadsafe"]:
+                _after_call(asyncio.BaseEventLoop, name, self._note_callback)
 
-        @wraps(original)
-        def start(*args: Any, **kwargs: Any) -> Any:
-            result = original(*args, **kwargs)
-            work = signal.getsignal(signal.SIGALRM) if owner is signal else (args, kwargs)
-            started.append((work, lambda: is_pending(args[0], result)))
-            return result
+    def __enter__(self) -> None:
+        if self._earlier:
+            self._refuse(f"{self._earlier} was started before `run`", "remove it")
 
-        setattr(owner, name, start)
+    def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
+        left = [name for name, is_left in self._started if is_left()]
+        self._started.clear()
+        self._ended.clear()
+        if _cancel_alarm():
+            left.append("an alarm")
+        # A step that fails, or that lacks a choice, has had no chance to end its work.
+        if left and error is None:
+            self._refuse(f"{left[0]} is still running after its step", "join or cancel it there")
 
-    def is_running(thread: threading.Thread, _: None) -> bool:
-        is_cancelled = isinstance(thread, threading.Timer) and thread.finished.is_set()
-        return thread.is_alive() and not is_cancelled
+    def _refuse(self, problem: str, remedy: str) -> None:
+        text = f"{problem}, so no check can explore it; {remedy}, or use `node.set_timer`"
+        raise _Needed({"unsupported": text})
 
-    def is_scheduled(loop: Any, handle: Any) -> bool:
-        return not handle.cancelled() and handle in [*loop._ready, *loop._scheduled]
+    def _find_earlier(self) -> str | None:
+        """Names a piece of work that is running already."""
+        own = (threading.main_thread(), threading.current_thread())
+        for thread in threading.enumerate():
+            is_cancelled = isinstance(thread, threading.Timer) and thread.finished.is_set()
+            if not (thread in own or is_cancelled or self._is_harmless(thread)):
+                return _name_thread(thread)
+        if self._futures:
+            jobs = (it for it in gc.get_objects() if type(it) is self._futures.Future)
+            if not all(job.done() for job in jobs):
+                return "a job"
+        return "an alarm" if _cancel_alarm() else None
 
-    watch(threading.Thread, "start", is_running)
-    if hasattr(signal, "setitimer"):
-        for name in ["alarm", "setitimer"]:
-            watch(signal, name, lambda *_: signal.getitimer(signal.ITIMER_REAL)[0] > 0)
-    # Importing these modules would slow down the start of every node.
-    if futures := sys.modules.get("concurrent.futures"):
-        watch(futures.ThreadPoolExecutor, "submit", lambda _, future: not future.done())
-    if asyncio := sys.modules.get("asyncio"):
-        watch(asyncio.BaseEventLoop, "create_task", lambda _, task: not task.done())
-        for name in ["call_at", "call_soon", "call_soon_threadsafe"]:
-            watch(asyncio.BaseEventLoop, name, is_scheduled)
+    def _is_harmless(self, thread: threading.Thread) -> bool:
+        module = getattr(getattr(thread, "_target", None), "__module__", None)
+        # The threads of a pool only run its jobs, which are watched themselves.
+        is_of_pool = self._futures is not None and module == "concurrent.futures.thread"
+        return is_of_pool or module == "logging.handlers"
 
+    def _add(self, name: str, is_left: Callable[[], bool]) -> None:
+        self._started.append((name, is_left))
 
-def _ends_quietly(is_pending: Callable[[], bool], data: object) -> bool:
-    """Waits briefly, because a thread outlives the signal that its work is done."""
-    before = repr(data)
-    for _ in range(200):
-        if not is_pending():
-            return repr(data) == before
-        time.sleep(0.001)
-    return False
+    def _note_thread(self, thread: threading.Thread, _: None) -> None:
+        if not self._is_harmless(thread):
+            self._add(_name_thread(thread), lambda: thread not in self._ended)
 
+    def _note_join(self, thread: threading.Thread, _: None) -> None:
+        if not thread.is_alive():
+            self._ended.add(thread)
 
-def _changes_node(work: object, node: Node) -> bool:
-    """Returns whether the code of background work writes to the state, sends, or sets a timer.
+    def _note_job(self, _: object, job: Any) -> None:
+        self._add("a task or job", lambda: not job.done())
 
-    It misses a write through a local variable or a parameter that holds a part of the state.
-    """
-    reach = _Reach(work)
-    if id(node) in reach.objects and (reach.writes_state or reach.names & _ACTIONS):
-        return True
-    state = _Reach([node.durable, node.volatile]).objects
-    return any(isinstance(state.get(id(value)), _CONTAINERS) for value in reach.written)
+    def _note_callback(self, loop: Any, handle: Any) -> None:
+        def is_scheduled() -> bool:
+            return not handle.cancelled() and handle in [*loop._ready, *loop._scheduled]
 
-
-class _Reach:
-    """The objects that a value refers to, and what the code among them does."""
-
-    def __init__(self, root: object) -> None:
-        self.objects: dict[int, object] = {}
-        self.names: set[str] = set()
-        # Whether the code writes to an attribute `durable` or `volatile`, or to a part of one.
-        self.writes_state = False
-        # The objects through which the code writes.
-        self.written: list[object] = []
-        queue = [root]
-        for value in queue:
-            if id(value) not in self.objects:
-                self.objects[id(value)] = value
-                queue.extend(self._referents(value))
-
-    def _referents(self, value: Any) -> Iterable[object]:
-        """Returns the parts of a value that the code so far can use."""
-        if isinstance(value, dict | list | tuple):
-            return list(value.values() if isinstance(value, dict) else value)
-        if isinstance(value, partial):
-            return [value.func, value.args, value.keywords]
-        if isinstance(value, threading.Thread):
-            return [value.run, vars(value)]
-        if isinstance(value, FunctionType):
-            captured = {"<defaults>": value.__defaults__}
-            for name, cell in zip(value.__code__.co_freevars, value.__closure__ or (), strict=True):
-                # The variable may have no value yet.
-                with suppress(ValueError):
-                    captured[name] = cell.cell_contents
-            return self._read_code(value.__code__, value.__globals__, captured)
-        if inspect.iscoroutine(value) and (frame := value.cr_frame):
-            return self._read_code(frame.f_code, frame.f_globals, dict(frame.f_locals))
-        if isinstance(value, MethodType) or inspect.isbuiltin(value):
-            name = getattr(value, "__name__", "")
-            self.names.add(name)
-            if name in _MUTATORS:
-                self.written.append(value.__self__)
-            return [getattr(value, "__func__", None), value.__self__]
-        if type(value) is Node or inspect.ismodule(value) and _is_standard(value.__name__):
-            return []
-        return [inspect.getattr_static(value, name, None) for name in sorted(self.names)]
-
-    def _read_code(self, code: CodeType, scope: Body, captured: Body) -> Iterable[object]:
-        """Records the names and the writes of code, and returns the values of its variables."""
-        codes = [code]
-        for outer in codes:
-            codes.extend(item for item in outer.co_consts if isinstance(item, CodeType))
-        used = {name for inner in codes for name in inner.co_names}
-        if _is_standard(scope.get("__name__", "")):
-            return captured.values()
-        # A watchdog ends the process, so no step sees its changes.
-        if used & _EXITS:
-            return []
-        self.names.update(used)
-        variables = {name: scope.get(name) for name in sorted(used - {*code.co_varnames})}
-        variables |= captured
-        for variable, *attributes in _written_paths(code):
-            self.writes_state |= "durable" in attributes or "volatile" in attributes
-            value = variables.get(variable)
-            for attribute in attributes:
-                self.written.append(value)
-                value = inspect.getattr_static(value, attribute, None)
-        return variables.values()
+        self._add("a callback of asyncio", is_scheduled)
 
 
-@cache
-def _written_paths(code: CodeType) -> list[list[str]]:
-    """Returns the targets in the source of a function, such as ["a", "b", ""] for `a.b[c] = 1`."""
-    try:
-        module = ast.parse("".join(linecache.getlines(code.co_filename)))
-    except SyntaxError:
-        return []
-    functions = [
-        item
-        for item in ast.walk(module)
-        if isinstance(item, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda)
-        and [*getattr(item, "decorator_list", []), item][0].lineno == code.co_firstlineno
-    ]
-    # Of several functions on one line, the outer ones start the work, and the last is the work.
-    items = ast.walk(functions[-1]) if functions else ()
-    return [
-        _path(item)
-        for item in items
-        if isinstance(item, ast.Attribute | ast.Subscript)
-        and (not isinstance(item.ctx, ast.Load) or getattr(item, "attr", "") in _MUTATORS)
-    ]
+def _after_call(owner: Any, name: str, note: Callable[[Any, Any], None]) -> None:
+    """Makes each call of a function pass its first argument and its result to `note`."""
+    original = getattr(owner, name)
+
+    @wraps(original)
+    def call(*args: Any, **kwargs: Any) -> Any:
+        result = original(*args, **kwargs)
+        note(args[0], result)
+        return result
+
+    setattr(owner, name, call)
 
 
-def _path(target: ast.expr) -> list[str]:
-    if isinstance(target, ast.Attribute | ast.Subscript):
-        return [*_path(target.value), getattr(target, "attr", "")]
-    return [getattr(target, "id", "")]
+def _name_thread(thread: threading.Thread) -> str:
+    return "a real timer" if isinstance(thread, threading.Timer) else "a thread"
 
 
-def _is_standard(module: str) -> bool:
-    return module.partition(".")[0] in sys.stdlib_module_names
+def _cancel_alarm() -> bool:
+    """Returns whether `signal.alarm` or `signal.setitimer` had set one."""
+    return hasattr(signal, "setitimer") and signal.setitimer(signal.ITIMER_REAL, 0)[0] > 0
 
 
 def _copy(value: Any, name: str, lists: tuple[type, ...] = (list, tuple)) -> Any:

@@ -2,11 +2,13 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"log"
 	"math"
 	"math/big"
+	"os"
 	"sync"
 	"time"
 )
@@ -59,33 +61,23 @@ func main() {
 		},
 	}
 	expire := func() { n.Durable = nil }
-	exit := func() { log.Fatal("no reply from ", n.Durable) }
-	timer := time.AfterFunc(time.Hour, exit)
 	background := map[string]func(){
-		"watchdog":  func() { go func() { time.Sleep(time.Hour); exit() }() },
-		"idle_exit": func() { timer.Stop(); timer = time.AfterFunc(time.Hour, exit) },
 		"cancelled": func() { time.AfterFunc(time.Hour, expire).Stop() },
 		"joined": func() {
-			var group sync.WaitGroup
-			group.Add(1)
-			go func() { defer group.Done(); expire() }()
-			group.Wait()
+			done := make(chan bool)
+			go func() { expire(); done <- true }()
+			<-done
 		},
-		"print": func() { time.AfterFunc(time.Hour, func() { log.Print(n.Durable) }) },
-		"print_summary": func() {
-			go func() {
-				sizes := map[string]int{}
-				for range time.Tick(time.Hour) {
-					text, _ := json.Marshal(&n.Durable)
-					sizes[n.Volatile.View] += len(text)
-					log.Print(sizes)
-				}
-			}()
+		"log": func() { log.Print("a record") },
+		"interrupted": func() {
+			timer := time.AfterFunc(time.Hour, expire)
+			n.Choose(2)
+			timer.Stop()
 		},
-		"increment": func() { time.AfterFunc(time.Hour, func() { n.Volatile.Typed++ }) },
-		"expiry":    func() { time.AfterFunc(time.Hour, func() { expire() }) },
-		"election":  func() { timer.Stop(); timer = time.AfterFunc(time.Hour, expire) },
-		"goroutine": func() { go func() { time.Sleep(time.Hour); expire() }() },
+		"context":      func() { _, cancel := context.WithTimeout(context.Background(), time.Hour); cancel() },
+		"timer":        func() { time.AfterFunc(time.Hour, expire) },
+		"thread":       func() { go func() { time.Sleep(time.Hour); expire() }() },
+		"short_thread": func() { go expire() },
 	}
 	observe := func(name string) any {
 		if name == "" {
@@ -125,6 +117,9 @@ func main() {
 		return nil
 	})
 
+	for _, early := range os.Args[1:] {
+		background[early]()
+	}
 	if err := n.Run(); err != nil {
 		log.Fatal(err)
 	}

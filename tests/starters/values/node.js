@@ -3,7 +3,9 @@
 "use strict";
 
 const assert = require("node:assert");
+const { spawnSync } = require("node:child_process");
 const { setTimeout: sleep } = require("node:timers/promises");
+const { Worker } = require("node:worker_threads");
 const { Node } = require("./concord_node.js");
 
 const node = new Node();
@@ -52,48 +54,21 @@ const VALUES = {
 
 const HOUR = 3_600_000;
 const expire = () => (node.durable.expired = true);
-const exit = () => process.exit(node.durable ? 1 : 2);
-let timer = setTimeout(exit, HOUR);
+const clear = (/** @type {Record<string, unknown>} */ state) => delete state.expired;
 
-/** @param {() => void} callback */
-function rearm(callback) {
-  clearTimeout(timer);
-  timer = setTimeout(callback, HOUR);
-}
-
-/** @type {Record<string, number>} */
-const prints = {};
-
-function summarize() {
-  /** @type {Record<string, any>} */
-  const summary = { lines: [] };
-  summary.durable = Object.keys(node.durable).sort();
-  for (const [name, value] of Object.entries(node.durable)) summary.lines.push(`${name}: ${value}`);
-  // This only reads: node.durable = {} would be a change.
-  if (node.volatile.rounds >= 0 || node.durable.expired === true) prints[node.volatile.rounds] += 1;
-  console.error(summary);
-}
-
-/** @type {Record<string, (durable: Record<string, unknown>) => unknown>} */
+/** @type {Record<string, () => unknown>} */
 const BACKGROUND = {
-  watchdog: () => setTimeout(() => assert.fail(`no reply from ${node.nodeId}`), HOUR).unref(),
-  idle_exit: () => rearm(() => exit()),
   cancelled: () => clearTimeout(setTimeout(expire, HOUR)),
-  log: () => setTimeout(() => console.error("later"), HOUR),
-  log_soon: () => Promise.resolve("soon").then(console.error),
-  print: () => setTimeout(() => console.log("node.durable =", node.durable), HOUR),
-  print_alias: (durable) => setInterval(() => console.log(`durable.expired = ${JSON.stringify(durable)}`), HOUR),
-  print_argument: (durable) => setTimeout(console.error, HOUR, durable),
-  print_names: () => setTimeout(() => console.error("expire", { expire: node.durable.expire, last: node.volatile.reply }), HOUR),
-  print_summary: () => setTimeout(summarize, HOUR),
-  sleep: () => sleep(HOUR).then(summarize),
-  expiry: () => setTimeout(expire.bind(null), HOUR).unref(),
-  alias: (durable) => setInterval(() => (durable.expired = true), HOUR),
-  delete: () => setTimeout(() => delete node.durable[node.nodeIds[0]], HOUR),
-  increment: () => setTimeout(() => node.volatile.rounds++, HOUR),
-  push: () => setTimeout(() => node.durable.log.push(1), HOUR),
-  late_send: () => setTimeout(() => node.send("n0", {}), HOUR),
-  election: () => rearm(() => expire()),
+  joined: () => spawnSync(process.execPath, ["--version"]),
+  log: () => Promise.resolve("a record").then(console.error),
+  interrupted() {
+    const timer = setTimeout(expire, HOUR);
+    node.choose(2);
+    clearTimeout(timer);
+  },
+  timer: () => setTimeout(clear, HOUR, node.durable).unref(),
+  short_timer: () => Promise.resolve().then(() => sleep(0)),
+  thread: () => new Worker("", { eval: true }),
   then: () => Promise.resolve().then(expire),
   immediate: () => setImmediate(expire),
 };
@@ -115,12 +90,13 @@ node.on("put", (msg) => {
   else if (place === "durable") node.durable = VALUES[name]();
   else if (place === "volatile") node.volatile.value = VALUES[name]();
   else if (place === "duration") node.setTimer("timer", VALUES[name]()[0]);
-  else if (place === "background") BACKGROUND[name](node.durable);
+  else if (place === "background") BACKGROUND[name]();
   else return VALUES[name]();
 });
 
 node.on("echo", (msg) => node.reply(msg, msg.body.value));
 
+for (const early of process.argv.slice(2)) BACKGROUND[early]();
 node.run();
 // The timers would keep the process alive.
 process.stdin.on("end", () => setImmediate(() => process.exit()));

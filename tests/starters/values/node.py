@@ -1,10 +1,12 @@
 """A node that puts a named value in a named place. `value_cases.py` has the expected answers."""
 
 import asyncio
-import json
+import logging.handlers
 import math
 import os
+import queue
 import signal
+import sys
 import time
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -79,7 +81,6 @@ VALUES: dict[str, Callable[[], Any]] = {
 }
 
 HOUR = 3600
-prints: Counter[int] = Counter()
 pool = ThreadPoolExecutor()
 loop = asyncio.new_event_loop()
 
@@ -93,65 +94,37 @@ async def expire_soon() -> None:
     expire()
 
 
-def give_up() -> None:
-    print("no reply from", node.durable)
-    os._exit(1)
-
-
-def summarize() -> None:
-    summary: Body = {"keys": sorted(node.durable), "lines": []}
-    for name, value in node.durable.items():
-        summary["lines"].append(f"node.durable[{name}] = {value}")
-    prints[node.volatile.get("rounds", 0)] += 1
-    print(json.dumps(summary))
-
-
-def forget() -> None:
-    del node.durable[node.node_ids[0]]
-
-
-def drop_later(state: Body) -> None:
-    later(HOUR, lambda: state.pop("lease"))
-
-
-def print_later(state: Body) -> None:
-    later(HOUR, lambda: print(state.copy().pop("lease")))
-
-
 def later(delay: float, function: Callable[..., object], *args: object) -> Timer:
     timer = Timer(delay, function, args)
     timer.start()
     return timer
 
 
-def alarm(function: Callable[[], None]) -> None:
-    signal.signal(signal.SIGALRM, lambda *_: function())
-    signal.alarm(HOUR)
+def choose_under_timer() -> None:
+    timer = later(HOUR, expire)
+    node.choose(2)
+    timer.cancel()
 
+
+records: queue.Queue[logging.LogRecord] = queue.Queue()
+logging.root.addHandler(logging.handlers.QueueHandler(records))
+logging.handlers.QueueListener(records, logging.StreamHandler()).start()
 
 BACKGROUND: dict[str, Callable[[], object]] = {
-    "watchdog": lambda: later(HOUR, lambda: print("slow", node.node_id)),
-    "idle_exit": lambda: later(HOUR, give_up),
     "cancelled": lambda: later(HOUR, expire).cancel(),
     "joined": lambda: later(0, expire).join(),
+    "log": lambda: logging.error("a record"),
+    "interrupted": choose_under_timer,
     "pool": lambda: pool.submit(expire).result(),
     "awaited": lambda: asyncio.run(expire_soon()),
-    "alarm": lambda: alarm(give_up),
-    "print": lambda: later(HOUR, lambda: print(node.durable)),
-    "print_alias": lambda: print_later(node.durable),
-    "print_argument": lambda: later(HOUR, print, node.durable),
-    "print_summary": lambda: loop.call_later(HOUR, summarize),
-    "delete": lambda: later(HOUR, forget),
-    "append": lambda: later(HOUR, lambda: node.durable["log"].append(1)),
-    "captured": lambda: drop_later(node.durable),
-    "expiry": lambda: later(HOUR, lambda: expire()),
-    "alias": lambda: later(HOUR, node.durable.clear),
-    "late_send": lambda: later(HOUR, node.send, "n0", {}),
-    "thread": lambda: Thread(target=expire, args=[HOUR], daemon=True).start(),
+    "timer": lambda: later(HOUR, lambda state: state.clear(), node.durable),
+    "short_timer": lambda: later(0, print),
+    "thread": lambda: Thread(target=expire, args=[HOUR]).start(),
+    "short_thread": lambda: Thread().start(),
     "future": lambda: pool.submit(expire, HOUR),
     "task": lambda: loop.create_task(expire_soon()),
     "call_later": lambda: loop.call_later(HOUR, expire),
-    "signal": lambda: alarm(expire),
+    "alarm": lambda: signal.alarm(HOUR),
 }
 
 
@@ -189,6 +162,8 @@ def put(msg: Message) -> Any:
     return value if place == "handler" else None
 
 
+for early in sys.argv[1:]:
+    BACKGROUND[early]()
 node.run()
 # The threads would keep the process alive.
 os._exit(0)
