@@ -7,7 +7,8 @@ const { StringDecoder } = require("node:string_decoder");
 // It keeps the real `setImmediate`, so it is loaded before the patches.
 const { drive } = require("./coroutine.js");
 
-const { exit } = process;
+// `process.exit` would run the hooks that libraries put into `process`, which then have the real files.
+const { reallyExit } = /** @type {any} */ (process);
 process.argv.splice(1, 1);
 
 // `net` and `dgram` keep the timers and handles that exist when they are loaded, so the order matters.
@@ -65,7 +66,7 @@ function finish(error) {
   leave();
   if (error) writeFileSync(2, `${error.stack}\n`);
   removeDirectories();
-  exit(error ? 1 : 0);
+  reallyExit(error ? 1 : 0);
 }
 
 // A request that is never answered lets the real event loop end, which must not look like success.

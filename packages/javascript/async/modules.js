@@ -314,6 +314,8 @@ async function install(script) {
   resolveImport = (await import("./resolve.mjs")).resolve;
   replace(Module, {
     createRequire: (/** @type {string | URL} */ file) => requireFor(/^file:/.test(`${file}`) ? fileURLToPath(file) : `${file}`),
+    // The cache would be written to a real folder, and the runtime compiles each module once anyway.
+    enableCompileCache: () => ({ status: Module.constants.compileCacheStatus.DISABLED }),
     _extensions: new Proxy(Module._extensions, { set: () => refuse("a hook in require.extensions") }),
   });
   // The real loader shares its modules among all nodes, so only the runtime may use it.

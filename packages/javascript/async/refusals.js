@@ -25,6 +25,7 @@ const EXPORTS = {
     "generatePrimeSync",
     "publicEncrypt",
   ],
+  ffi: ["DynamicLibrary", "dlopen"],
   fs: ["openAsBlob", "watch", "watchFile"],
   "fs/promises": ["glob", "watch"],
   http: ["setGlobalProxyFromEnv"],
@@ -35,8 +36,11 @@ const EXPORTS = {
   perf_hooks: ["monitorEventLoopDelay"],
   // A capture callback would swallow the exceptions of other nodes.
   process: ["abort", "chdir", "dlopen", "execve", "kill", "setUncaughtExceptionCaptureCallback"],
-  sqlite: ["DatabaseSync"],
+  sqlite: ["Database", "DatabaseSync"],
   tls: ["connect", "createServer"],
+  // These write real files without `fs`.
+  trace_events: ["createTracing"],
+  v8: ["setHeapSnapshotNearHeapLimit", "writeHeapSnapshot"],
   // A new context has the real clock and the real random numbers.
   vm: ["createContext", "runInNewContext"],
   wasi: ["WASI"],
@@ -70,6 +74,7 @@ function install() {
   }
   // These would load the real undici, which all nodes would share.
   refuseCalls(Reflect.get(globalThis, "WebAssembly"), ["compileStreaming", "instantiateStreaming"], (name) => `WebAssembly.${name}`);
+  refuseCalls(process.report, ["writeReport"], () => "process.report.writeReport");
   refuseCalls(Atomics, ["wait", "waitAsync"], (name) => `Atomics.${name}`);
   refuseCalls(crypto.webcrypto.subtle, ["generateKey"], () => "crypto.subtle.generateKey");
   for (const type of [crypto.DiffieHellman, crypto.DiffieHellmanGroup, crypto.ECDH]) {

@@ -35,8 +35,7 @@ def run(
 ) -> None:
     """Answers concord's requests until standard input ends.
 
-    The code that runs afterwards belongs to no node, and changes real files. If the program uses
-    `files`, or if its import creates folders or logs, such writes raise `PermissionError`.
+    The code that runs afterwards belongs to no node, so its writes raise `PermissionError`.
 
     Args:
         app: The node's class. Every start of a node creates a new instance.

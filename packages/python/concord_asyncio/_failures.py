@@ -108,6 +108,14 @@ def is_importing_user_code() -> bool:
     return is_user_code(next(files, _RUNTIME))
 
 
+def is_called_by_library(callees: Container[str]) -> bool:
+    """Returns whether the code that has called these modules is installed or standard."""
+    for frame, code in stack([__package__]):
+        if frame.f_globals.get("__name__") not in callees:
+            return "-packages" + os.sep in code.co_filename or not is_user_code(code.co_filename)
+    return False
+
+
 def _place(file: str, line: int) -> str:
     return f"{os.path.basename(file)}:{line}"
 

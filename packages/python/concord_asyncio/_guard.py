@@ -7,14 +7,16 @@ import contextlib
 import enum
 import gc
 import importlib
+import os
 import signal
 import sys
+import threading
 from types import FrameType
 from typing import Any, NoReturn
 
 from concord_node import Body
 
-from . import _failures, _files, _setup
+from . import _failures, _files
 from ._failures import refusal, refuse
 from ._patch import replace
 
@@ -30,7 +32,8 @@ _ESCAPES = {
     **dict.fromkeys(["socket.gethostbyname", "socket.gethostbyaddr"], "a real name lookup"),
     **dict.fromkeys(["os.fork", "os.forkpty"], "a subprocess"),
 }
-# Libraries run these while they are imported, to learn about the system.
+# Libraries run these while they are imported, to learn about the system. The program's own
+# commands are refused, since they could change the user's files.
 _COMMANDS = {"subprocess.Popen", "os.system", "os.posix_spawn"}
 _EVENTS = {*_ESCAPES, *_COMMANDS, *_files.EVENTS, "os.chdir", "import", "ctypes.dlsym"}
 
@@ -54,23 +57,16 @@ def enter_router() -> None:
     _phase = _Phase.ROUTER
 
 
-def leave_router() -> None:
-    """Lets the program go on in the user's folder."""
+def enter_exit() -> None:
+    """Denies all changes, since a node's cleanup would remove the user's files."""
     global _phase
-    if not _setup.has_private_copies():
-        _files.is_guarded = False
-        _setup.restore_logs()
-        return
-    # A cleanup that is meant for the nodes' copies would change the user's originals.
     _phase = _Phase.EXIT
     _failures.exit_with = _deny
-    atexit.register(_keep_objects)
 
 
 def _deny(_: Body) -> NoReturn:
     raise PermissionError(
-        "a program that uses `files`, or whose import creates folders or logs, "
-        "can only read files and print after `concord_asyncio.run`"
+        "after `concord_asyncio.run` and at exit, a simulated program can only read files and print"
     )
 
 
@@ -104,8 +100,11 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     elif event in _files.EVENTS:
         if _files.is_guarded and not _is_of_interpreter(sys._getframe().f_back):
             _files.check_event(event, arguments)
+    elif event in _COMMANDS:
+        if not (_phase is _Phase.IMPORT and _failures.is_called_by_library(("os", "subprocess"))):
+            refuse("a subprocess")
     elif _phase is not _Phase.IMPORT:
-        refuse("a subprocess" if event in _COMMANDS else "changing the working directory")
+        refuse("changing the working directory")
 
 
 def _is_of_interpreter(caller: FrameType | None) -> bool:
@@ -140,4 +139,9 @@ def install() -> None:
         # OpenSSL has its own clock and its own randomness.
         for name in "wrap_bio", "wrap_socket":
             setattr(ssl.SSLContext, name, refusal("TLS", "turn it off for the check"))
+    # The program may also exit during its import. This runs before every handler of `atexit`.
+    threading._register_atexit(enter_exit)  # type: ignore[attr-defined]
+    atexit.register(_keep_objects)
+    # These hooks would run in the router and the user's folder, at the runtime's own forks.
+    replace(os, register_at_fork=lambda **_: None)
     sys.addaudithook(_audit)

@@ -33,7 +33,7 @@ def serve(program: Program) -> None:
     try:
         _serve(program)
     finally:
-        _guard.leave_router()
+        _guard.enter_exit()
 
 
 def _serve(program: Program) -> None:

@@ -36,7 +36,6 @@ _handle = logging.FileHandler.handle
 
 @dataclass
 class _Log:
-    real_path: str
     path: str
     delay: bool
     records: list[logging.LogRecord] = field(default_factory=list)
@@ -109,19 +108,6 @@ def _has_content(path: str, content: bytes) -> bool:
 def _project_roots() -> tuple[str, str]:
     """Returns the working directory of the import, and the script's folder."""
     return os.curdir, sys.path[0] or os.curdir
-
-
-def has_private_copies() -> bool:
-    """Returns whether the nodes start with files or folders, which may stand in for real ones."""
-    has_logs = any(log.records or not log.delay for log in _postponed_logs.values())
-    return bool(has_logs or _plain_logs or _postponed_folders or _initial_folders)
-
-
-def restore_logs() -> None:
-    """Gives the handlers that the import has not opened their real files, for use after `run`."""
-    for handler, log in _postponed_logs.items():
-        handler.baseFilename = log.real_path
-    _postponed_logs.clear()
 
 
 def _add_folder(root: str) -> None:
@@ -248,7 +234,7 @@ def _init_postponed(
         path = _in_project(filename) or os.path.basename(filename)
         # No file can have this name, so a rotating handler ignores the user's real logs.
         _init_handler(self, os.path.join(os.devnull, path), mode, encoding, True, errors)
-        _postponed_logs[self] = _Log(os.path.abspath(filename), path, delay)
+        _postponed_logs[self] = _Log(path, delay)
     else:
         _init_handler(self, filename, mode, encoding, delay, errors)
 

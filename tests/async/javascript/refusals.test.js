@@ -49,6 +49,9 @@ const ATTEMPTS = [
   ["fs.fchmod of a file outside", `const fs = require("fs"); fs.fchmodSync(fs.openSync(${JSON.stringify(addon)}), 0o600)`],
   ["fs.futimes of a file outside", `const fs = require("fs"); fs.futimes(fs.openSync(${JSON.stringify(addon)}), 0, 0, () => {})`],
   ["fs.symlink", `require("fs").symlinkSync(${file}, "link")`],
+  ["sqlite.Database", `new (require("node:sqlite").Database)(${file})`],
+  ["v8.writeHeapSnapshot", `require("v8").writeHeapSnapshot(${file})`],
+  ["process.report.writeReport", `process.report.writeReport(${file})`],
   ["fs.watch", 'require("fs").watch(".").close()'],
   ["crypto.generateKeyPairSync", 'require("crypto").generateKeyPairSync("ed25519")'],
   ["ECDH.generateKeys", 'require("crypto").createECDH("prime256v1").generateKeys()'],
@@ -101,6 +104,17 @@ test("a real subprocess that is started before the runtime's import is refused",
   const { status, stderr } = spawnSync(process.execPath, ["--eval", program], { env: { CONCORD_NODE: "1" }, encoding: "utf8" });
   assert.equal(status, 1);
   assert.match(stderr, /^a real socket .* import it first/);
+});
+
+test("hooks for the exit and a compile cache leave the user's folder unchanged", () => {
+  const cwd = temporaryFolder();
+  const hooks = `
+    const write = () => require("fs").writeFileSync("state", "");
+    process.on("exit", write);
+    process.reallyExit = write;
+    require("module").enableCompileCache("cache");`;
+  converse("probe.js", [start(), call(hooks)], { cwd });
+  assert.deepEqual(fs.readdirSync(cwd), []);
 });
 
 test("a refused write creates no file", () => {

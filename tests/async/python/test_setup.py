@@ -128,28 +128,14 @@ def test_each_node_has_its_own_logs_from_the_import(tools: Tools, tmp_path: Path
     assert list(tmp_path.iterdir()) == []
 
 
-def test_code_after_run_writes_real_files(tools: Tools, tmp_path: Path) -> None:
-    statements = """
-import atexit, sqlite3, subprocess
-atexit.register(subprocess.run, ["mkdir", "atexit"])
-logging.root.addHandler(logging.FileHandler("log", delay=True))
-"""
-    source = TEMPLATE.format(statements=statements, files={})
-    source += "open('file', 'w').close(); sqlite3.connect('db'); logging.error('')"
-    replace(tools, folder=tmp_path).run(tools.python, "-c", source, CONCORD_NODE="1")
-    assert sorted(os.listdir(tmp_path)) == ["atexit", "db", "file", "log"]
-
-
-@pytest.mark.parametrize(("setup", "files"), [("os.mkdir('data')", {}), ("", {"state": ""})])
-def test_cleanup_of_private_copies_spares_the_users_folder(
-    tools: Tools, tmp_path: Path, setup: str, files: object
-) -> None:
+@pytest.mark.parametrize("early_exit", ["", "raise SystemExit(7)"])
+def test_cleanup_spares_the_users_folder(tools: Tools, tmp_path: Path, early_exit: str) -> None:
     statements = """
 import atexit, sqlite3, weakref
 class Late:
-    def __call__(self): pass
+    def __call__(self, name): pass
     def __del__(self, link=os.symlink): link("absent", "destructor")
-os.register_at_fork(before=Late())
+__import__("codecs").register(Late())
 atexit.register(os.symlink, "absent", "built-in")
 atexit.register(os.system, "mkdir command")
 atexit.register(sqlite3.connect, "database")
@@ -157,9 +143,25 @@ atexit.register(sqlite3.connect("").execute, "VACUUM INTO 'copy'")
 atexit.register(os.mkdir, "atexit")
 weakref.finalize(os, os.mkdir, "finalize")
 """
-    source = TEMPLATE.format(statements=statements + setup, files=files)
+    source = TEMPLATE.format(statements=statements + early_exit, files={})
     source += "try: os.mkdir('after')\nexcept PermissionError: raise SystemExit(7)"
     replace(tools, folder=tmp_path).run(tools.python, "-c", source, code=7, CONCORD_NODE="1")
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_only_a_library_may_run_a_command_at_import(tools: Tools, tmp_path: Path) -> None:
+    tools = replace(tools, folder=tmp_path)
+    with launch(tools, "os.system('mkdir data')", {}) as program:
+        assert "a subprocess" in Node(program).started["unsupported"]
+    with launch(tools, "import platform; platform.architecture()", {"etc/config": ""}) as program:
+        assert Node(program).evaluate("1") == 1
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_hooks_of_forks_spare_the_users_folder(tools: Tools, tmp_path: Path) -> None:
+    statements = "os.register_at_fork(after_in_child=lambda: os.mkdir('hook'))"
+    with launch(replace(tools, folder=tmp_path), statements, {"etc/config": ""}) as program:
+        assert Node(program).evaluate("1") == 1
     assert list(tmp_path.iterdir()) == []
 
 
