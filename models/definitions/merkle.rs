@@ -235,6 +235,11 @@ pub(crate) fn crash_point<I: Ids>(write: &Write<I>) -> &'static str {
     }
 }
 
+/// The words for the store's timer that repeats its announcement.
+pub(crate) const REANNOUNCE_TEXT: &str = "announce the heads again";
+/// The words for the store's timer that starts a repair.
+pub(crate) const REPAIR_TEXT: &str = "look for missing blocks";
+
 /// Returns the words for a write that follow `crashes after`.
 pub(crate) fn write_text<I: Ids>(write: &Write<I>) -> &'static str {
     match write {

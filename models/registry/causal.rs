@@ -25,7 +25,7 @@ const FRAMED: &str = "Checks upstream's design with three nodes that keep send a
 fn models() -> Vec<Box<dyn Subject>> {
     let mut models = presets(world::presets());
     models.extend(checking(PLAIN, [buffer::model()]));
-    models.extend(checking_upstream([FRAMED], [reference::model()]));
+    models.extend(checking_upstream([(FRAMED, reference::model())]));
     models
 }
 

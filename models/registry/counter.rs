@@ -46,9 +46,6 @@ pub const SYSTEM: System = System {
     ],
 };
 
-const REPLICATED: &str = "Checks upstream's design with two nodes that exchange blocks, under a crash, a loss and a duplicate.";
-const PUBLICATION: &str =
-    "Checks upstream's design with two clients of one node, while an announcement fails.";
 const READS: &str =
     "Checks upstream's design with a read that overlaps updates and the closing of the store.";
 const CRDT: &str =
@@ -58,8 +55,8 @@ const PLAIN: &str = "Checks the current core's plain type: three `PnCounters` co
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
-        checking_upstream([REPLICATED, PUBLICATION], reference::clusters()),
-        checking_upstream([READS], [reference::reads::model()]),
+        checking_upstream(reference::clusters()),
+        checking_upstream([(READS, reference::reads::model())]),
         checking(CRDT, [crdt::model()]),
         checking(PLAIN, [deltas::model()]),
         presets(world::presets()),

@@ -62,10 +62,5 @@ const fn replayed(id: &'static str) -> NotExpressible {
 }
 
 fn models() -> Vec<Box<dyn Subject>> {
-    let summaries = [
-        "Checks upstream's design with the documented key layout, three clients and a crash.",
-        "Checks upstream's design with the key layout that it shipped, a crash and a loss.",
-        "Checks upstream's design with failing writes and reads, and a nested tweet id.",
-    ];
-    checking_upstream(summaries, stats::models())
+    checking_upstream(stats::models())
 }

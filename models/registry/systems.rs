@@ -61,14 +61,14 @@ pub(crate) fn presets<M: Checkable>(
 }
 
 /// Registers models of a reference core, with a caveat that keeps their verdicts from being taken for those of the nodes.
-pub(crate) fn checking_upstream<M: Checkable, const N: usize>(
-    summaries: [&'static str; N],
-    models: [Precompiled<M>; N],
+pub(crate) fn checking_upstream<M: Checkable>(
+    models: impl IntoIterator<Item = (&'static str, Precompiled<M>)>,
 ) -> Vec<Box<dyn Subject>> {
     const CAVEAT: &str = "Checks upstream's design, not the code that nodes run.";
-    let named = models.into_iter().map(Named::from).zip(summaries);
+    let models = models.into_iter();
+    let named = models.map(|(summary, model)| Named::from(model).with_summary(summary));
     named
-        .map(|(model, summary)| model.with_summary(summary).with_caveat(CAVEAT).into())
+        .map(|model| model.with_caveat(CAVEAT).into())
         .collect()
 }
 

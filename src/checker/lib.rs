@@ -53,9 +53,10 @@ pub mod processes;
 #[cfg(feature = "registry")]
 pub mod registry;
 
-/// The methods that only concord's own crates call. The crate `concord` does not export these traits.
+/// The methods and functions that only concord's own crates call. The crate `concord` does not export them.
 pub mod extension {
     pub use crate::cluster::extension::ProtocolExtension;
+    pub use crate::cluster::wording::{data_loss_text, link_text};
     pub use crate::crdt::extension::ConvergenceExtension;
     pub use crate::engine::extension::CheckExtension;
 }

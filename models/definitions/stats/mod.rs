@@ -24,12 +24,21 @@ use properties::Cluster;
 
 pub use protocol::{Call, Identities, Stats};
 
-/// Returns the models of the two key layouts, and that of a failing store.
-pub fn models() -> [Precompiled<impl Checkable>; 3] {
+/// Returns the models of the two key layouts and that of a failing store, with their summaries.
+pub fn models() -> [(&'static str, Precompiled<impl Checkable>); 3] {
     [
-        Precompiled::new("stats/documented", documented, variants::documented()),
-        Precompiled::new("stats/shipped", shipped, variants::shipped()),
-        Precompiled::new("stats/failures", failures, variants::failures()),
+        (
+            "Checks upstream's design with the documented key layout, three clients and a crash.",
+            Precompiled::new("stats/documented", documented, variants::documented()),
+        ),
+        (
+            "Checks upstream's design with the key layout that it shipped, a crash and a loss.",
+            Precompiled::new("stats/shipped", shipped, variants::shipped()),
+        ),
+        (
+            "Checks upstream's design with failing writes and reads, and a nested tweet id.",
+            Precompiled::new("stats/failures", failures, variants::failures()),
+        ),
     ]
 }
 

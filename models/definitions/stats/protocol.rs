@@ -435,8 +435,8 @@ impl Protocol for Stats {
     fn tick_text(&self, tick: &Tick) -> String {
         match tick {
             Tick::Flush(call) => format!("write the entry for {}", self.ticket_text(*call)),
-            Tick::Reannounce => "announce the heads again".to_owned(),
-            Tick::Repair => "look for missing blocks".to_owned(),
+            Tick::Reannounce => crate::merkle::REANNOUNCE_TEXT.to_owned(),
+            Tick::Repair => crate::merkle::REPAIR_TEXT.to_owned(),
         }
     }
 

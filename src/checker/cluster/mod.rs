@@ -68,7 +68,7 @@ mod state;
 mod structural;
 mod symmetry;
 mod transition;
-mod wording;
+pub(crate) mod wording;
 
 pub use actions::{Action, ActionOf, letter};
 pub use bounds::{ClientProgram, ClusterBounds, Faults, Links, Order, Publications, Timers};

@@ -14,7 +14,7 @@ use super::actions::{Action, ActionOf, letter};
 use super::departures::Departures;
 use super::extension::ProtocolExtension as _;
 use super::network::Packet;
-use super::protocol::{Cause, Protocol};
+use super::protocol::Protocol;
 use super::state::{Host, State};
 use super::transition::packet;
 use super::wording::link_text;
@@ -41,7 +41,7 @@ impl<P: Protocol> Cluster<P> {
         };
         let steps = states.iter().zip(&actions).map(|(state, action)| Step {
             action: Value::Null,
-            text: (self.step_text(state, action)).unwrap_or_else(|| self.text(action)),
+            text: self.full_text(state, action),
             state: String::new(),
         });
         let lanes = self.all_lanes(first);
@@ -158,11 +158,15 @@ impl<P: Protocol> Cluster<P> {
             if let Some(arrow) = marks.iter_mut().find(|mark| mark.from.is_some()) {
                 arrow.sent = self.departure(action, &mut packets, &mut segments);
             }
+            // A lost disk differs from the earlier one, but not by a write.
+            let loses_disk = matches!(
+                action,
+                ActionOf::LoseData { .. } | ActionOf::LoseDataDuring { .. } | ActionOf::Die { .. }
+            );
             let hosts = (0..).zip(pair[0].hosts.iter().zip(&pair[1].hosts));
             for (node, (before, after)) in hosts {
                 let writes = before != after
-                    && !matches!(self.at_rest_cause(action), Some(Cause::DataLoss))
-                    && !matches!(action, ActionOf::LoseDataDuring { .. })
+                    && !loses_disk
                     && before.written(&self.protocol) != after.written(&self.protocol);
                 if writes {
                     let write = Mark::new(MarkKind::Write, letter(node));

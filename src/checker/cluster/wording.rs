@@ -100,6 +100,12 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
+    /// Returns the text of a step in a counterexample.
+    pub(super) fn full_text(&self, state: &State<P>, action: &Action<P>) -> String {
+        self.step_text(state, action)
+            .unwrap_or_else(|| self.text(action))
+    }
+
     /// Returns the text of a step in a counterexample, unless that is its label.
     pub(super) fn step_text(&self, state: &State<P>, action: &Action<P>) -> Option<String> {
         let protocol = &self.protocol;
@@ -121,10 +127,9 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::BackUp { node, kept } => {
                 format!("back up {}{}", letter(*node), unsynced(*kept))
             }
-            ActionOf::LoseData { node } => match state.hosts[usize::from(*node)].backup() {
-                Some(_) => format!("restore {} from its backup", letter(*node)),
-                None => format!("erase the disk of {}", letter(*node)),
-            },
+            ActionOf::LoseData { node } => {
+                data_loss_text(*node, state.hosts[usize::from(*node)].backup().is_some())
+            }
             ActionOf::Close { node } => format!("shut down {}", letter(*node)),
             ActionOf::Die { node } => format!("take {} down for good", letter(*node)),
             ActionOf::CutLink { to, from } => link_text("cut the link", *from, *to) + " for good",
@@ -157,10 +162,9 @@ impl<P: Protocol> Cluster<P> {
                 let step = self.step(state, inner)?;
                 let host = &state.hosts[step.node];
                 let interruption = self.interruption_by(host, &step, action)?;
-                let text = self.step_text(state, inner);
                 format!(
                     "{}, and {} {}{}",
-                    text.unwrap_or_else(|| self.text(inner)),
+                    self.full_text(state, inner),
                     letter(step.node as u8),
                     self.fault_text(host, &step, &interruption),
                     self.unsent_text(&step, &interruption)
@@ -223,6 +227,18 @@ fn at_rest_text(kind: &str, node: u8, kept: u8) -> String {
     }
 }
 
-pub(super) fn link_text(subject: &str, from: u8, to: u8) -> String {
+/// Describes the loss of a node's disk between steps.
+#[must_use]
+pub fn data_loss_text(node: u8, has_backup: bool) -> String {
+    if has_backup {
+        format!("restore {} from its backup", letter(node))
+    } else {
+        format!("erase the disk of {}", letter(node))
+    }
+}
+
+/// Describes something that travels from one node to another.
+#[must_use]
+pub fn link_text(subject: &str, from: u8, to: u8) -> String {
     format!("{subject} {} -> {}", letter(from), letter(to))
 }

@@ -145,7 +145,8 @@ fn identity(found: &Counterexample) -> String {
 /// Returns whether two files take the same steps from the same state, under the same bounds and scenario.
 fn is_same_execution(old: &Saved, new: &Saved) -> bool {
     let scenarios = [old, new].map(|it| it.explanation.as_ref()?.scenario.as_ref());
-    let (old, new) = (&old.counterexample, &new.counterexample);
+    let old = &old.counterexample;
+    let new = &new.counterexample;
     let texts = old.steps.iter().map(|it| &it.text);
     texts.eq(new.steps.iter().map(|it| &it.text))
         && old.init == new.init

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use concord_checker::cluster::letter;
+use concord_checker::extension::{data_loss_text, link_text};
 use concord_search::readable;
 use concord_search::simulator::{EventKind, Frame};
 use serde_json::Value;
@@ -104,10 +105,9 @@ impl Cluster {
                 );
             }
             (EventKind::BackUp, ..) => format!("back up {node}"),
-            (EventKind::LoseData, ..) if self.host(event.node).is_blank => {
-                format!("erase the disk of {node}")
+            (EventKind::LoseData, ..) => {
+                data_loss_text(event.node, !self.host(event.node).is_blank)
             }
-            (EventKind::LoseData, ..) => format!("restore {node} from its backup"),
             (kind, ..) => format!("{} {node}", kind.name()),
         };
         let choices = &self.host(event.node).answer.choices;
@@ -163,8 +163,4 @@ fn describe_host(host: &Host, is_machine: bool) -> Value {
         ("memory", memory),
         ("disk", disk),
     ])
-}
-
-fn link_text(message: &str, from: u8, to: u8) -> String {
-    format!("{message} {} -> {}", letter(from), letter(to))
 }

@@ -102,12 +102,17 @@ enum During {
     Other,
 }
 
+/// The crash point within an append to a send log.
+const SEND_TORN: &str = "crash_send_torn";
+/// The crash point within an append to the receive log.
+const RECEIVE_TORN: &str = "crash_receive_torn";
+
 /// The crash points within a step, named as in spec 6.5. Its point `idle` is a crash between steps.
 const POINTS: [&str; 11] = [
-    "crash_send_torn",
+    SEND_TORN,
     "crash_send_after_log",
     "crash_send_after_state",
-    "crash_receive_torn",
+    RECEIVE_TORN,
     "crash_receive_after_log",
     "crash_apply_before_state",
     "crash_apply_after_state",
@@ -165,12 +170,8 @@ impl Causal {
     fn write(&self, during: During, write: replay::Write, effects: &mut Effects) {
         let point = point_after(during, &write);
         let (torn, log, bytes) = match (during, write) {
-            (During::Submit, replay::Write::Append { log, bytes }) => {
-                ("crash_send_torn", log, bytes)
-            }
-            (During::Receive, replay::Write::Append { log, bytes }) => {
-                ("crash_receive_torn", log, bytes)
-            }
+            (During::Submit, replay::Write::Append { log, bytes }) => (SEND_TORN, log, bytes),
+            (During::Receive, replay::Write::Append { log, bytes }) => (RECEIVE_TORN, log, bytes),
             (_, write) => return effects.push(Effect::Write(Durable { write, point })),
         };
         let mut done = 0;
@@ -429,7 +430,8 @@ impl Protocol for Causal {
     }
 
     fn write_text(&self, durable: &Durable) -> String {
-        display::write(&durable.write, durable.point.ends_with("_torn"))
+        let is_torn = matches!(durable.point, SEND_TORN | RECEIVE_TORN);
+        display::write(&durable.write, is_torn)
     }
 
     fn call_text(&self, call: &Call) -> String {

@@ -43,7 +43,7 @@ pub(super) fn blocks_text<'a>(blocks: impl IntoIterator<Item = &'a SmallAddress>
     }
 }
 
-/// Most counterexamples have no restart, so the first generation goes without saying.
+/// Names the generation of a key. The first is omitted, because most counterexamples have no restart.
 fn generation_text(key: &SmallKey) -> String {
     match key.generation {
         0 => String::new(),

@@ -19,14 +19,20 @@ use crate::merkle::pair;
 use properties::{Cluster, properties};
 use protocol::{Call, Counter};
 
-/// Returns the models `counter/replicated` and `counter/publication`.
-pub fn clusters() -> [Precompiled<impl Checkable>; 2] {
+/// Returns the models `counter/replicated` and `counter/publication` with their summaries.
+pub fn clusters() -> [(&'static str, Precompiled<impl Checkable>); 2] {
     let model = |name, build: fn(Budget) -> Cluster, variants| {
         documented_model(name, build, properties, variants)
     };
     [
-        model("counter/replicated", replicated, variants::replicated()),
-        model("counter/publication", publication, variants::publication()),
+        (
+            "Checks upstream's design with two nodes that exchange blocks, under a crash, a loss and a duplicate.",
+            model("counter/replicated", replicated, variants::replicated()),
+        ),
+        (
+            "Checks upstream's design with two clients of one node, while an announcement fails.",
+            model("counter/publication", publication, variants::publication()),
+        ),
     ]
 }
 

@@ -280,20 +280,7 @@ impl Protocol for Counter {
     fn readable_disk(&self, disk: &Disk<Small>) -> Value {
         let store =
             crate::merkle::readable(disk, |address, _| format!("{address:?}"), logged_entry);
-        // The signed value of each counter.
-        let mut sums: BTreeMap<String, i64> = BTreeMap::new();
-        for (key, entry) in disk.entries.iter() {
-            let total = entry.value as i64;
-            let by = match key.direction {
-                Direction::Incr => total,
-                Direction::Decr => -total,
-            };
-            *sums.entry(format!("k{}", key.key)).or_default() += by;
-        }
-        let sums = readable::parts(sums.into_iter().map(|(key, sum)| (key, sum.into())));
-        let parts = store.as_object().into_iter().flatten();
-        let parts = parts.map(|(name, part)| (name.as_str(), part.clone()));
-        readable::parts(parts.chain([("sums", sums)]))
+        with_sums(&store, disk)
     }
 
     fn logged_counters(&self) -> &'static [&'static str] {
@@ -322,7 +309,8 @@ impl Protocol for Counter {
 
     fn displayed_disk(&self, disk: &Disk<Small>) -> Value {
         let name = |address: &_, _: &_| block_text(address);
-        crate::merkle::readable(disk, name, displayed_entry::<Self>)
+        let store = crate::merkle::readable(disk, name, displayed_entry::<Self>);
+        with_sums(&store, disk)
     }
 
     fn displayed_write(&self, write: &Write<Small>) -> String {
@@ -350,6 +338,7 @@ impl Protocol for Counter {
         let publishing = machine.publications().map(|(_, block)| block_text(&block));
         readable::flagged(readable::parts([
             ("fetching", store.fetching().as_ref().map(block_text).into()),
+            ("unreadable", store.stuck().map(block_text).collect()),
             ("heard", store.has_heard().into()),
             ("publishing", publishing.collect()),
             ("writers wait", machine.has_waiting_writers().into()),
@@ -386,8 +375,8 @@ impl Protocol for Counter {
 
     fn tick_text(&self, tick: &Timer) -> String {
         match tick {
-            Timer::Reannounce => "announce the heads again",
-            Timer::Repair => "look for missing blocks",
+            Timer::Reannounce => crate::merkle::REANNOUNCE_TEXT,
+            Timer::Repair => crate::merkle::REPAIR_TEXT,
         }
         .to_owned()
     }
@@ -477,6 +466,23 @@ impl History {
             self.acknowledged_unraised |= reply.is_ok() && unraised;
         }
     }
+}
+
+/// Adds the signed value of each counter to the readable form of a disk.
+fn with_sums(store: &Value, disk: &Disk<Small>) -> Value {
+    let mut sums: BTreeMap<String, i64> = BTreeMap::new();
+    for (key, entry) in disk.entries.iter() {
+        let total = entry.value as i64;
+        let by = match key.direction {
+            Direction::Incr => total,
+            Direction::Decr => -total,
+        };
+        *sums.entry(format!("k{}", key.key)).or_default() += by;
+    }
+    let sums = readable::parts(sums.into_iter().map(|(key, sum)| (key, sum.into())));
+    let parts = store.as_object().into_iter().flatten();
+    let parts = parts.map(|(name, part)| (name.as_str(), part.clone()));
+    readable::parts(parts.chain([("sums", sums)]))
 }
 
 /// Returns the block that a node wrote in this step, unless the node fetched it.

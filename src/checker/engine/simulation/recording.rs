@@ -354,12 +354,8 @@ impl Recording {
             EventKind::Break | EventKind::Reset | EventKind::Hangup => MarkKind::Fault,
             _ if !event.messages.is_empty() => MarkKind::Message,
             EventKind::Crash => MarkKind::Crash,
-            EventKind::LoseData => {
-                let marks = [MarkKind::Crash, MarkKind::Fault];
-                return marks.map(|kind| Mark::new(kind, letter(event.node))).into();
-            }
             EventKind::Start => MarkKind::Start,
-            EventKind::Partition => MarkKind::Fault,
+            EventKind::Partition | EventKind::LoseData => MarkKind::Fault,
             EventKind::Reload | EventKind::Collect => MarkKind::Write,
             EventKind::Session => return session_marks(event.node, event.peer),
             _ => MarkKind::Local,
@@ -461,19 +457,30 @@ impl Checkable for Recording {
     }
 
     fn marks(&self, _: &[Position], steps: &[Step]) -> Vec<Vec<Mark>> {
-        let marks = |step: &Step| {
+        let mut all = Vec::new();
+        for step in steps {
             let mut marks = self.marks_of(&step.event, &self.frames[step.index + 1]);
-            if step.event.crash_point > 0 {
-                marks.push(Mark::new(MarkKind::Crash, letter(step.event.node)));
+            let crash = Mark::new(MarkKind::Crash, letter(step.event.node));
+            if step.event.kind == EventKind::LoseData && is_running(&crash.lane, &all) {
+                marks.insert(0, crash);
+            } else if step.event.crash_point > 0 {
+                marks.push(crash);
             }
-            marks
-        };
-        steps.iter().map(marks).collect()
+            all.push(marks);
+        }
+        all
     }
 
     fn conclusion(&self, _: &[Position], _: &[Step]) -> Vec<String> {
         self.conclusion.clone()
     }
+}
+
+/// Returns whether the node of a lane runs after the steps with these marks.
+fn is_running(lane: &str, steps: &[Vec<Mark>]) -> bool {
+    let mut marks = steps.iter().flatten().filter(|mark| mark.lane == lane);
+    let last = marks.rfind(|mark| matches!(mark.kind, MarkKind::Start | MarkKind::Crash));
+    last.is_none_or(|mark| mark.kind == MarkKind::Start)
 }
 
 impl PartialEq for Position {

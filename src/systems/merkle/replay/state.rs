@@ -132,6 +132,11 @@ impl<I: Ids> Store<I> {
         self.disk
     }
 
+    /// Returns the blocks that arrived unreadable, and are not requested again until a restart.
+    pub fn stuck(&self) -> impl Iterator<Item = &I::Address> {
+        self.stuck.iter().map(|(address, ())| address)
+    }
+
     /// Returns whether an announcement or a repair is in progress.
     pub fn is_exchanging(&self) -> bool {
         self.exchange.is_some()
