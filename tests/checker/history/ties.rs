@@ -77,3 +77,19 @@ fn search_that_reaches_its_work_limit_is_inconclusive() {
     assert_eq!(report.verdict, Conformance::Inconclusive, "{report}");
     assert_eq!(report.unfinished_keys, 1, "{report}");
 }
+
+#[test]
+fn history_that_is_too_long_for_the_search_across_keys_is_inconclusive() {
+    // Each key is linearizable, but the last four operations fit no common order.
+    let writes = (0..1_000).flat_map(|at| {
+        ["a", "b"].map(|process| write(process, 1, at).key(format!("{process}{at}")))
+    });
+    let report = checked(writes.chain([
+        write("a", 1, 1_000).key("x"),
+        write("b", 1, 1_000).key("y"),
+        read("a", None, 1_001).key("y"),
+        read("b", None, 1_001).key("x"),
+    ]));
+    assert_eq!(report.verdict, Conformance::Inconclusive, "{report}");
+    assert_eq!(report.omissions[0].name, "ties_across_keys");
+}

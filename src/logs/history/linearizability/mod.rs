@@ -84,8 +84,11 @@ impl History {
             let search = "the search for the order of each process's operations at equal times";
             report.set_unfinished_keys(search, unfinished.keys);
             if unfinished.across_keys {
-                let note = "the order of each process's operations at equal times was checked within each key, not across keys";
-                report.notes.push(note.to_owned());
+                report.omit(
+                    "ties_across_keys",
+                    "the order of each process's operations at equal times was checked within each key, not across keys; \
+                     record the times with a finer clock",
+                );
             }
         }
         Ok(report)
