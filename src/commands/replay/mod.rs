@@ -24,7 +24,7 @@ use concord_trace::{Defect, Flaw, Live, Missing, Outcome, Reference, Replayed, c
 use serde_json::json;
 
 use follow::{GrowingFile, PipeReader};
-use spool::{SpoolError, spooled};
+use spool::{BoundedZeros, NoRoom, Spool};
 use together::Together;
 
 const EXAMPLES: &str = "\
@@ -45,7 +45,7 @@ Exit codes (the first that applies):
   0  all traces conform
 
 Limits:
-  64 MiB      one line
+  64 MiB      one line, or a run of zeros in a pipe
   127 levels  nesting of objects and lists
   16 GiB      standard input or a pipe, kept in the temporary folder (TMPDIR)
               because a trace is read twice; --follow needs no folder";
@@ -131,11 +131,11 @@ impl Replay {
                 None if self.follow => follow(system, reference, file.as_os_str(), console),
                 None => replay(system, reference, file.as_os_str(), console),
             };
-            let (basis, replayed) = match judged {
+            let (basis, replayed) = match judged.map_err(io::Error::downcast::<NoRoom>) {
                 Ok(judged) => judged,
-                Err(SpoolError::Input(error)) => (Basis::of(system, reference), unreadable(&error)),
-                Err(SpoolError::NoRoom(error)) => {
-                    console.error(format_args!("{:#}", anyhow::Error::from(error)));
+                Err(Err(error)) => (Basis::of(system, reference), unreadable(&error)),
+                Err(Ok(no_room)) => {
+                    console.error(no_room);
                     return Ok(exit::INTERNAL);
                 }
             };
@@ -240,24 +240,22 @@ fn replay(
     reference: Reference,
     file: &OsStr,
     console: &mut Console<'_>,
-) -> Result<ReplayResult, SpoolError> {
-    check(system, reference, &mut open(file, console)?).map_err(SpoolError::Input)
+) -> io::Result<ReplayResult> {
+    check(system, reference, &mut *open(file, console)?)
 }
 
 /// Opens a file so that it can be read twice.
-fn open(file: &OsStr, console: &mut Console<'_>) -> Result<BufReader<File>, SpoolError> {
-    let source = match is_input(file) {
-        true => spooled(&mut *console.input)?,
-        false => {
-            let mut file = File::open(file).map_err(SpoolError::Input)?;
-            match is_regular(&file).map_err(SpoolError::Input)? {
-                true => file,
-                // A pipe can be read only once, and a trace is read twice.
-                false => spooled(&mut file)?,
-            }
+fn open<'a>(file: &OsStr, console: &'a mut Console<'_>) -> io::Result<Box<dyn Source + 'a>> {
+    let pipe: Box<dyn Read + 'a> = if is_input(file) {
+        Box::new(&mut *console.input)
+    } else {
+        let file = File::open(file)?;
+        if is_regular(&file)? {
+            return Ok(Box::new(buffered(file)));
         }
+        Box::new(file)
     };
-    Ok(buffered(source))
+    Ok(Box::new(buffered(Spool::new(BoundedZeros::new(pipe))?)))
 }
 
 /// Replays a log while it is being written.
@@ -266,11 +264,11 @@ fn follow(
     reference: Reference,
     file: &OsStr,
     console: &mut Console<'_>,
-) -> Result<ReplayResult, SpoolError> {
+) -> io::Result<ReplayResult> {
     let interrupt = &console.interrupt;
     let source: io::Result<Box<dyn Read>> = match is_input(file) {
         true if console.owns_process => Ok(Box::new(PipeReader::new(
-            io::stdin(),
+            BoundedZeros::new(io::stdin()),
             Arc::clone(interrupt),
         ))),
         true => Ok(Box::new(&mut *console.input)),
@@ -278,13 +276,11 @@ fn follow(
             let interrupt = Arc::clone(interrupt);
             Ok(match is_regular(&file)? {
                 true => Box::new(GrowingFile::new(file, interrupt)) as Box<dyn Read>,
-                false => Box::new(PipeReader::new(file, interrupt)),
+                false => Box::new(PipeReader::new(BoundedZeros::new(file), interrupt)),
             })
         }),
     };
-    let judged =
-        source.and_then(|source| check(system, reference, &mut Live::new(buffered(source))?));
-    let (basis, mut replayed) = judged.map_err(SpoolError::Input)?;
+    let (basis, mut replayed) = check(system, reference, &mut Live::new(buffered(source?))?)?;
     // After an interrupt, a partial last line is not an error: the writer is still writing it.
     if interrupt.load(Ordering::Relaxed) && replayed.is_incomplete() {
         replayed.outcome = Outcome::Conforms;

@@ -1,121 +1,148 @@
-//! Spools a stream to a temporary file, so that it can be read twice.
+//! Keeps what is read from a stream in a temporary file, so that it can be read twice.
 
 use std::env;
 use std::fs::File;
-use std::io::{self, ErrorKind, Read, Seek, Write};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 
 use concord_trace::LONGEST_LINE;
 
-/// The maximum number of bytes to spool: 16 GiB.
+/// The maximum number of bytes to keep: 16 GiB.
 const MOST: u64 = 16 << 30;
 
 /// A failure to write the temporary file. The input itself may be valid.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "cannot keep the trace in the temporary folder {}: {source}; save the trace as a file, use \
+    "cannot keep the trace in the temporary folder {}: {cause}; save the trace as a file, use \
      --follow, or set TMPDIR to a folder with more room",
     env::temp_dir().display()
 )]
 pub(super) struct NoRoom {
-    source: io::Error,
+    cause: io::Error,
 }
 
-/// The reason why an input could not be spooled.
-#[derive(Debug)]
-pub(super) enum SpoolError {
-    /// The input cannot be read, or is too long.
-    Input(io::Error),
-    NoRoom(NoRoom),
+fn no_room(cause: io::Error) -> io::Error {
+    io::Error::other(NoRoom { cause })
 }
 
-/// Copies `source` to an anonymous temporary file, which is deleted when it is closed.
-pub(super) fn spooled(source: &mut dyn Read) -> Result<File, SpoolError> {
-    let no_room = |source| SpoolError::NoRoom(NoRoom { source });
-    let mut file = tempfile::tempfile().map_err(no_room)?;
-    copy(source, &mut file, MOST)?;
-    file.rewind().map_err(no_room)?;
-    Ok(file)
+/// A stream that can seek within the part that was read. It reads no further than its user does, so the first invalid
+/// line ends an endless input.
+pub(super) struct Spool<R> {
+    /// `None` after its end, at which a terminal would wait again.
+    source: Option<R>,
+    kept: File,
+    /// The number of further bytes that may be kept.
+    room: u64,
 }
 
-fn copy(source: &mut dyn Read, kept: &mut dyn Write, most: u64) -> Result<(), SpoolError> {
-    let mut block = vec![0; 1 << 16];
-    let mut length = 0;
-    // Bytes since the last line end, not counting zeros: a killed writer can leave any number of them.
-    let mut line = 0;
-    // A longer line exceeds the limit in every encoding; the parser reports the error.
-    while line <= 2 * LONGEST_LINE {
-        let read = match source.read(&mut block) {
-            Ok(0) => break,
-            Ok(read) => read,
-            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-            Err(error) => return Err(SpoolError::Input(error)),
-        };
-        length += read as u64;
-        if length > most {
-            let message = format!(
-                "piped input exceeds {} GiB: save the trace as a file, or use --follow",
-                most >> 30
-            );
-            return Err(SpoolError::Input(io::Error::other(message)));
-        }
-        let written = kept.write_all(&block[..read]);
-        written.map_err(|source| SpoolError::NoRoom(NoRoom { source }))?;
-        let mut open = &block[..read];
-        if let Some(end) = open.iter().rposition(|byte| b"\r\n".contains(byte)) {
-            open = &open[end..];
-            line = 0;
-        }
-        line += open.iter().filter(|byte| **byte != 0).count();
+impl<R> Spool<R> {
+    /// Creates a spool with an anonymous temporary file, which is deleted when it is closed.
+    pub(super) fn new(source: R) -> io::Result<Self> {
+        Ok(Self {
+            source: Some(source),
+            kept: tempfile::tempfile().map_err(no_room)?,
+            room: MOST,
+        })
     }
-    Ok(())
+}
+
+impl<R: Read> Read for Spool<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let again = self.kept.read(buffer)?;
+        if again > 0 || buffer.is_empty() {
+            return Ok(again);
+        }
+        let Some(source) = &mut self.source else {
+            return Ok(0);
+        };
+        let length = source.read(buffer)?;
+        if length == 0 {
+            self.source = None;
+        }
+        self.room = self.room.checked_sub(length as u64).ok_or_else(|| {
+            io::Error::other(format!(
+                "piped input exceeds {} GiB: save the trace as a file, or use --follow",
+                MOST >> 30
+            ))
+        })?;
+        self.kept.write_all(&buffer[..length]).map_err(no_room)?;
+        Ok(length)
+    }
+}
+
+impl<R> Seek for Spool<R> {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        self.kept.seek(position)
+    }
+}
+
+/// A stream that fails after more zeros in a row than a line may have.
+///
+/// The reader of lines skips any number of zeros, because a killed writer can leave them at the end of a file. A device
+/// has no end.
+pub(super) struct BoundedZeros<R> {
+    source: R,
+    zeros: usize,
+}
+
+impl<R> BoundedZeros<R> {
+    pub(super) fn new(source: R) -> Self {
+        Self { source, zeros: 0 }
+    }
+}
+
+impl<R: Read> Read for BoundedZeros<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.source.read(buffer)?;
+        self.zeros = match buffer[..length].iter().rposition(|byte| *byte != 0) {
+            Some(last) => length - last - 1,
+            None => self.zeros + length,
+        };
+        if self.zeros > LONGEST_LINE {
+            return Err(io::Error::other(format!(
+                "piped input has more than {} MiB of zeros in a row: save the trace as a file",
+                LONGEST_LINE >> 20
+            )));
+        }
+        Ok(length)
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// A writer that simulates a full disk after this number of bytes.
-    struct Small(usize);
-
-    impl Write for Small {
-        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            let written = bytes.len().min(self.0);
-            self.0 -= written;
-            match written {
-                0 => Err(ErrorKind::StorageFull.into()),
-                _ => Ok(written),
-            }
-        }
-
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
+    #[test]
+    fn second_pass_continues_into_the_unread_part() {
+        let mut spool = Spool::new(&b"first second"[..]).unwrap();
+        spool.read_exact(&mut [0; 5]).unwrap();
+        assert_eq!(spool.kept.metadata().unwrap().len(), 5);
+        spool.rewind().unwrap();
+        assert_eq!(io::read_to_string(spool).unwrap(), "first second");
     }
 
     #[test]
-    fn full_spool_directory_is_reported_by_path() {
-        let text = [b'x'; 100];
-        assert!(copy(&mut &text[..], &mut Small(100), 1000).is_ok());
-        match copy(&mut &text[..], &mut Small(99), 1000) {
-            Err(SpoolError::NoRoom(error)) => {
-                let folder = env::temp_dir().display().to_string();
-                assert!(error.to_string().contains(&folder), "{error}");
-            }
-            other => panic!("{other:?}"),
-        }
+    fn failed_write_is_blamed_on_the_temporary_folder() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut spool = Spool::new(io::repeat(b'x')).unwrap();
+        spool.kept = File::open(file.path()).unwrap();
+        let error = spool.read(&mut [0; 100]).unwrap_err();
+        assert!(error.downcast::<NoRoom>().is_ok());
     }
 
     #[test]
-    fn unbounded_input_is_rejected() {
-        match copy(&mut io::repeat(b'\n'), &mut io::sink(), 1 << 30) {
-            Err(SpoolError::Input(error)) => assert!(error.to_string().contains("1 GiB")),
-            other => panic!("{other:?}"),
-        }
+    fn endless_blank_lines_are_refused() {
+        let mut spool = Spool::new(io::repeat(b'\n')).unwrap();
+        spool.room = 100_000;
+        let error = io::copy(&mut spool, &mut io::sink()).unwrap_err();
+        assert!(error.downcast::<NoRoom>().is_err());
     }
 
     #[test]
-    #[ignore = "long"]
-    fn spooling_stops_early_on_an_unbounded_line() {
-        assert!(copy(&mut io::repeat(b'x'), &mut io::sink(), 1 << 30).is_ok());
+    fn endless_zeros_are_refused() {
+        let mut source = BoundedZeros {
+            source: io::repeat(0),
+            zeros: LONGEST_LINE - 100_000,
+        };
+        assert!(io::copy(&mut source, &mut io::sink()).is_err());
     }
 }

@@ -1,6 +1,7 @@
 //! `--together`: checks the logs of several nodes against each other.
 
 use std::ffi::OsStr;
+use std::io;
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
@@ -12,7 +13,6 @@ use concord_search::omission::{self, Omission};
 use concord_search::readable::visible;
 use serde_json::json;
 
-use super::spool::SpoolError;
 use super::{Basis, Rank, ReplayResult, omission_lines, open};
 use crate::systems::causal::replay::together::{self, Finding, History, Place, Rule};
 
@@ -45,9 +45,8 @@ impl<'a> Together<'a> {
         &mut self,
         file: &OsStr,
         console: &mut Console<'_>,
-    ) -> Result<ReplayResult, SpoolError> {
-        let replayed = together::replay(&file.to_string_lossy(), open(file, console)?);
-        let (replayed, history) = replayed.map_err(SpoolError::Input)?;
+    ) -> io::Result<ReplayResult> {
+        let (replayed, history) = together::replay(&file.to_string_lossy(), open(file, console)?)?;
         self.histories.extend(history);
         Ok((Basis::CORRECT, replayed))
     }

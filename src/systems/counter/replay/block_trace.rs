@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use concord_merkle::driver::{Backend, Interner, drive};
 use concord_merkle::key::norm;
-use concord_merkle::replay::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
+use concord_merkle::replay::{
+    Replica, Told, broken, entries, find_node, read_node, read_nodes, run_exchange,
+};
 use concord_merkle::strategy::{Interruption, LocalWrite, WalkRoot};
 use concord_merkle::value::Bytes;
 use concord_merkle::{self as merkle, Block, Disk, Exchanged, Memory, Write};
@@ -222,11 +224,10 @@ impl Words {
     }
 
     fn sources(&self, args: &Args<'_>) -> Result<Vec<usize>, Flaw> {
-        let sources = args.strings("from")?.into_iter().map(|node| {
-            let at = self.nodes.iter().position(|known| known == node);
-            at.ok_or_else(|| args.flaw("from", format!("\"{node}\" is not a node of this trace")))
-        });
-        sources.collect()
+        let sources = args.strings("from")?.into_iter();
+        sources
+            .map(|node| find_node(&self.nodes, node, args, "from"))
+            .collect()
     }
 }
 

@@ -62,18 +62,19 @@ pub fn broken(error: impl std::error::Error) -> Flaw {
     Flaw::of_line(format!("the disk of the replay failed: {error}"))
 }
 
-/// Reads the node ids from a trace header. They must be distinct, and valid as path segments of keys.
+/// Reads the node ids from a trace header, and sorts them for [`find_node`]. They must be distinct, and valid as path segments of keys.
 ///
 /// # Errors
 /// If an id is repeated or invalid. The error names the field.
 pub fn read_nodes(config: &Args<'_>) -> Result<Vec<String>, Flaw> {
-    let nodes = config.strings("nodes")?;
+    let mut nodes = config.strings("nodes")?;
+    nodes.sort_unstable();
     for (at, node) in nodes.iter().enumerate() {
         if node.is_empty() || node.contains('/') || matches!(*node, "." | "..") {
             let wanted = "a non-empty id without slash, not a dot segment";
             return Err(config.flaw("nodes", format!("\"{node}\", expected {wanted}")));
         }
-        if nodes[..at].contains(node) {
+        if nodes.get(at + 1) == Some(node) {
             return Err(config.flaw("nodes", format!("\"{node}\" is listed twice")));
         }
     }
@@ -85,9 +86,16 @@ pub fn read_nodes(config: &Args<'_>) -> Result<Vec<String>, Flaw> {
 /// # Errors
 /// If it is missing or names no node.
 pub fn read_node(nodes: &[String], args: &Args<'_>, name: &str) -> Result<usize, Flaw> {
-    let node = args.string(name)?;
-    let at = nodes.iter().position(|known| known == node);
-    at.ok_or_else(|| args.flaw(name, format!("\"{node}\" is not a node of this trace")))
+    find_node(nodes, args.string(name)?, args, name)
+}
+
+/// Returns the index of a node, whose id comes from the argument `name`.
+///
+/// # Errors
+/// If there is no such node.
+pub fn find_node(nodes: &[String], node: &str, args: &Args<'_>, name: &str) -> Result<usize, Flaw> {
+    let at = nodes.binary_search_by(|known| known.as_str().cmp(node));
+    at.map_err(|_| args.flaw(name, format!("\"{node}\" is not a node of this trace")))
 }
 
 /// Returns the entries in their trace form: key, value and priority, sorted by key.

@@ -51,6 +51,10 @@ enum Op {
     Converged,
 }
 
+/// The maximum size of a trace's group. Every member has a clock entry and a log for each other one, so a header of some
+/// hundred kilobytes would fill any memory.
+const MAX_MEMBERS: usize = 1_024;
+
 const PROFILES: &[(&str, Profile)] = &[("text", Profile::Text), ("framed", Profile::Framed)];
 
 impl Vocabulary for Words {
@@ -61,6 +65,10 @@ impl Vocabulary for Words {
         let profile = config.choice("profile", PROFILES)?;
         let names = config.strings("nodes")?.into_iter().map(Name::new);
         let group = Group::new(names).map_err(|error| config.flaw("nodes", error.to_string()))?;
+        if group.size() > MAX_MEMBERS {
+            let message = format!("{} members, expected at most {MAX_MEMBERS}", group.size());
+            return Err(config.flaw("nodes", message));
+        }
         let clocks = read_clocks(config, profile, &group)?;
         Ok(Self {
             profile,
