@@ -5,7 +5,7 @@ use std::io::{self, Read as _, Write as _};
 use std::iter;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use concord_search::disk::folder;
 use concord_trace::Syntax;
 
@@ -106,29 +106,4 @@ pub(crate) fn is_replaceable(file: &Path) -> bool {
         .first()
         .is_none_or(|first| *first == b'<');
     is_markup || is_named && Syntax::guess(&head) == Syntax::Text
-}
-
-/// Replaces each directory among `paths` by its `selected` entries, sorted by name. `contents` names these in the
-/// error for a directory that has none.
-pub(crate) fn expand(
-    paths: &[PathBuf],
-    contents: &str,
-    selected: fn(&Path) -> bool,
-) -> Result<Vec<PathBuf>> {
-    let mut all = Vec::new();
-    for path in paths {
-        if !path.is_dir() {
-            all.push(path.clone());
-            continue;
-        }
-        let folder = path.display();
-        let entries = fs::read_dir(path).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-        let entries = entries.with_context(|| format!("cannot read the folder {folder}"))?;
-        let mut files = Vec::from_iter(entries.iter().map(fs::DirEntry::path));
-        files.retain(|file| selected(file));
-        ensure!(!files.is_empty(), "the folder {folder} has no {contents}");
-        files.sort();
-        all.extend(files);
-    }
-    Ok(all)
 }

@@ -12,7 +12,7 @@ use tempfile::NamedTempFile;
 use crate::check::junit;
 use crate::options::parse_size;
 use crate::text::grouped;
-use crate::{Console, files};
+use crate::{Console, files, folders};
 
 #[derive(Args)]
 pub(crate) struct InputArgs {
@@ -57,7 +57,7 @@ impl Inputs {
     ) -> Result<Vec<Input>> {
         let mut inputs = Vec::new();
         for argument in arguments {
-            for file in expand(argument)? {
+            for file in folders::expand(argument, "logs", visible_files, console)? {
                 self.reserve(&file)?;
                 inputs.push(self.open(&file, console)?);
             }
@@ -108,11 +108,6 @@ impl Inputs {
     }
 }
 
-/// Returns the files of a folder, or else the argument itself.
-pub(crate) fn expand(argument: &Path) -> Result<Vec<PathBuf>> {
-    files::expand(&[argument.to_owned()], "logs", is_visible_file)
-}
-
 /// Returns whether a file begins as `check --out` writes it.
 fn is_counterexample(file: &Path) -> bool {
     files::head(file).starts_with(b"{\n  \"schema\": \"concord.counterexample/")
@@ -122,8 +117,8 @@ fn canonical(file: &Path) -> PathBuf {
     fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
 }
 
-/// Returns whether an entry of a folder counts as an input. A JUnit report does not: it may be this command's own.
-pub(crate) fn is_visible_file(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default();
-    !name.as_encoded_bytes().starts_with(b".") && path.is_file() && !junit::is_report(path)
+/// Returns the entries of a folder that count as inputs. A JUnit report does not: it may be this command's own.
+pub(crate) fn visible_files(mut entries: Vec<PathBuf>) -> Vec<PathBuf> {
+    entries.retain(|path| !folders::is_hidden(path) && path.is_file() && !junit::is_report(path));
+    entries
 }

@@ -13,6 +13,7 @@ mod command;
 pub mod console;
 mod explore;
 pub mod files;
+mod folders;
 mod graph;
 mod help;
 mod history;

@@ -13,6 +13,7 @@ use clap::builder::Styles;
 use clap::{ArgMatches, Command};
 use concord_search::error::SearchError;
 use concord_search::panics::is_fatal_drop;
+use concord_trace::abridged;
 
 use crate::check::{junit, resume};
 use crate::console::OutputError;
@@ -197,6 +198,7 @@ fn execute(program: &Program, arguments: &[OsString], console: &mut Console<'_>)
             )),
         ),
     };
+    let message = message.as_deref().map(abridged);
     if let Some(message) = &message {
         console.error(message);
     }

@@ -7,6 +7,7 @@
 //!
 //! Input may be gzip or have a byte-order mark, have any line endings and blank lines, and be truncated by a killed writer.
 
+mod abridge;
 mod args;
 mod defects;
 mod line;
@@ -23,6 +24,7 @@ use std::io::{self, BufRead, Seek, SeekFrom};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+pub use abridge::abridged;
 pub use args::{Args, Exact, Integer, excerpt};
 pub use defects::{Defect, Injection, Reference, References};
 pub use line::{JsonLines, MAX_DEPTH, TextLine, TextLines, kind};
@@ -104,8 +106,8 @@ impl Flaw {
     /// Creates an error for `field`.
     pub fn of(field: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
-            field: Some(field.into()),
-            message: message.into(),
+            field: Some(abridged(&field.into())),
+            message: abridged(&message.into()),
         }
     }
 
@@ -113,7 +115,7 @@ impl Flaw {
     pub fn of_line(message: impl Into<String>) -> Self {
         Self {
             field: None,
-            message: message.into(),
+            message: abridged(&message.into()),
         }
     }
 

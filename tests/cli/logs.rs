@@ -38,7 +38,7 @@ fn told(replayed: &Replayed) -> (&'static str, u64, u64, String) {
     (replayed.verdict(), replayed.steps, line, message)
 }
 
-fn gzip(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
     packed.write_all(bytes).unwrap();
     packed.finish().unwrap()

@@ -10,6 +10,8 @@ mod chromium;
 mod distributed;
 mod explore;
 mod files;
+#[cfg(unix)]
+mod folders;
 mod following;
 mod foreign;
 mod graph;
@@ -22,6 +24,7 @@ mod logs;
 mod memory;
 mod names;
 mod output;
+mod oversized;
 mod own;
 mod parameters;
 mod process;

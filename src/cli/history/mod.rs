@@ -53,8 +53,8 @@ enum Consistency {
 
 /// Check histories of client operations, such as Jepsen's, against a built-in data type.
 ///
-/// The folder of a Jepsen or Maelstrom run stands for its `history.edn`, or else its `history.txt` or `jepsen.log`. The
-/// folders `store` and `store/TEST` stand for all their runs.
+/// The folder of a Jepsen or Maelstrom run stands for its `history.edn`, or else its `history.txt` or `jepsen.log`. Any
+/// other folder, such as `store`, stands for its files and for all runs below it. A note names what is left out.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct HistoryCommand {

@@ -1,6 +1,6 @@
 //! Finds the files of each history, also in the folder `store` that Jepsen and Maelstrom write.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
@@ -8,8 +8,8 @@ use anyhow::{Context, Result, ensure};
 use concord_logs::history::{History, Mapping};
 use concord_search::limits::Limits;
 
-use crate::Console;
 use crate::inputs::{self, Input, Inputs};
+use crate::{Console, folders};
 
 /// The files of a Jepsen run that hold its history, the most complete first. A run that crashed has only the last.
 const HISTORIES: [&str; 3] = ["history.edn", "history.txt", "jepsen.log"];
@@ -17,8 +17,10 @@ const HISTORIES: [&str; 3] = ["history.edn", "history.txt", "jepsen.log"];
 const COMPANIONS: [&str; 3] = ["results.edn", "test.jepsen", "test.fressian"];
 /// Jepsen's links to runs. They are plain files in a copy without symbolic links.
 const LINKS: [&str; 2] = ["latest", "current"];
-/// The depth of a run's folder below `store`, as in `store/TEST/TIME`.
-const RUN_DEPTH: usize = 2;
+/// The folder in which a run repeats its history, split by key.
+const PARTS: &str = "independent";
+/// The suffixes of a run's files after compression. The reader accepts only gzip, and its error names the others.
+const SUFFIXES: [&str; 5] = ["", ".gz", ".bz2", ".xz", ".zst"];
 
 /// The files of one history.
 pub(super) struct Source {
@@ -36,13 +38,21 @@ pub(super) fn resolve(
     let mut sources = Vec::new();
     let mut has_runs = false;
     for argument in arguments {
-        let runs = jepsen_histories(argument);
-        has_runs |= !runs.is_empty();
-        let files = if runs.is_empty() {
-            inputs::expand(argument)
-        } else {
-            Ok(runs)
+        let select = |entries: Vec<PathBuf>| {
+            let mut runs = runs_below(&entries);
+            let mut files = Vec::new();
+            if run_files(&entries).count() > 1 {
+                runs.insert(0, history_of(argument, &entries));
+            } else {
+                files = inputs::visible_files(entries);
+            }
+            if !runs.is_empty() {
+                has_runs = true;
+                files.retain(|file| !LINKS.iter().any(|link| file.ends_with(link)));
+            }
+            [files, runs].concat()
         };
+        let files = folders::expand(argument, "histories", select, console);
         let mut push = |file: &Path, inputs| {
             let names = vec![file.to_string_lossy().into_owned()];
             sources.push(Source { names, inputs });
@@ -91,50 +101,45 @@ pub(super) fn read(
     Ok(history?)
 }
 
-/// Returns the history of each Jepsen run in a folder: its own if it is a run, or else those of the runs below it. A
-/// folder with other files of its own is a plain folder, and has none.
-fn jepsen_histories(folder: &Path) -> Vec<PathBuf> {
-    if count_run_files(folder) > 1 {
-        return vec![history_of(folder)];
-    }
-    let is_link = |path: &PathBuf| LINKS.iter().any(|link| path.ends_with(link));
-    if entries(folder)
-        .iter()
-        .any(|path| inputs::is_visible_file(path) && !is_link(path))
-    {
-        return Vec::new();
-    }
-    runs_below(folder, RUN_DEPTH)
-}
-
-fn runs_below(folder: &Path, depth: usize) -> Vec<PathBuf> {
+/// Returns the history of each Jepsen run in the folders among `entries`, at any depth.
+fn runs_below(entries: &[PathBuf]) -> Vec<PathBuf> {
+    let is_run = run_files(entries).next().is_some();
     let mut histories = Vec::new();
-    // Following `latest` would check a run twice.
-    for child in entries(folder).iter().filter(|child| !child.is_symlink()) {
-        if count_run_files(child) > 0 {
-            histories.push(history_of(child));
-        } else if depth > 1 {
-            histories.extend(runs_below(child, depth - 1));
+    for entry in entries {
+        // Following `latest` would check a run twice, and other links can form a cycle.
+        let is_folder = entry.is_dir() && !entry.is_symlink();
+        if !is_folder || folders::is_hidden(entry) || is_run && entry.ends_with(PARTS) {
+            continue;
         }
+        let Ok(inner) = folders::entries(entry) else {
+            // It may hold runs. As an input, it is reported as unusable, with the cause.
+            histories.push(entry.clone());
+            continue;
+        };
+        if run_files(&inner).next().is_some() {
+            histories.push(history_of(entry, &inner));
+        }
+        histories.extend(runs_below(&inner));
     }
     histories
 }
 
-fn count_run_files(folder: &Path) -> usize {
+/// Returns the entries by which a run's folder is recognized.
+fn run_files(entries: &[PathBuf]) -> impl Iterator<Item = &PathBuf> {
     let names = HISTORIES.iter().chain(&COMPANIONS);
-    names.filter(|name| folder.join(name).is_file()).count()
+    names.filter_map(|name| find(entries, name))
 }
 
 /// Returns the file with a run's history. It does not exist if the run has none.
-fn history_of(run: &Path) -> PathBuf {
-    let name = HISTORIES.into_iter().find(|name| run.join(name).is_file());
-    run.join(name.unwrap_or(HISTORIES[0]))
+fn history_of(run: &Path, entries: &[PathBuf]) -> PathBuf {
+    let found = HISTORIES.iter().find_map(|name| find(entries, name));
+    found.cloned().unwrap_or_else(|| run.join(HISTORIES[0]))
 }
 
-/// Returns the sorted entries of a folder, or none if the path is not a readable folder.
-fn entries(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    let mut paths = Vec::from_iter(entries.map(|entry| entry.path()));
-    paths.sort();
-    paths
+/// Returns the entry with this name, or else its compressed form.
+fn find<'a>(entries: &'a [PathBuf], name: &str) -> Option<&'a PathBuf> {
+    SUFFIXES.iter().find_map(|suffix| {
+        let name = format!("{name}{suffix}");
+        entries.iter().find(|entry| entry.ends_with(&name))
+    })
 }

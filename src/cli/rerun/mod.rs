@@ -4,7 +4,7 @@ mod earlier_releases;
 mod loaded;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
@@ -13,6 +13,7 @@ use concord_search::counterexample::abbreviations::Abbreviations;
 use concord_search::counterexample::rerun::{Rerun, RerunKind, RerunVerdict};
 use concord_search::limits::Limits;
 use concord_search::watch::Working;
+use concord_trace::abridged;
 
 use crate::check::Bar;
 use crate::check::saved::REPLACED;
@@ -21,7 +22,7 @@ use crate::options::{Format, StateFilter, StatesShown, cores, parse_seconds};
 use crate::registry::Registry;
 use crate::text::{GREEN, Layout, RED, YELLOW, counted};
 use crate::watchdog::Watchdog;
-use crate::{Console, exit, files};
+use crate::{Console, exit, folders};
 use earlier_releases::VISIBLE_REPLACED;
 use loaded::Loaded;
 
@@ -82,8 +83,15 @@ impl RerunCommand {
         // A node's process has a timeout of its own.
         let _watchdog =
             (!registry.has_node()).then(|| Watchdog::start(self.timeout, None, None, console));
-        let is_json = |file: &Path| file.extension() == Some("json".as_ref());
-        let files = files::expand(&self.paths(console), "counterexamples", is_json)?;
+        let mut files = Vec::new();
+        for path in self.paths(console) {
+            files.extend(folders::expand(
+                &path,
+                "counterexamples",
+                json_files,
+                console,
+            )?);
+        }
         let is_requested = self.states.is_some() || !self.filter.is_empty();
         let mut worst = exit::HOLDS;
         let mut is_inconclusive = false;
@@ -205,6 +213,9 @@ impl RerunCommand {
             let reruns = subject.rerun(&saved, limits.as_ref())?;
             results.extend(indices.into_iter().zip(reruns));
         }
+        for rerun in results.values_mut() {
+            rerun.message = rerun.message.as_deref().map(abridged);
+        }
         Ok(results.into_values().collect())
     }
 
@@ -270,6 +281,15 @@ impl RerunCommand {
         let message = message.unwrap_or_default();
         format!("{file}: {style}{word}{style:#}{message}\n")
     }
+}
+
+/// Returns the entries of a folder that are named like counterexamples.
+fn json_files(mut entries: Vec<PathBuf>) -> Vec<PathBuf> {
+    entries.retain(|entry| {
+        let name = entry.to_string_lossy();
+        name.trim_end_matches(".gz").ends_with(".json")
+    });
+    entries
 }
 
 fn word(rerun: &Rerun) -> &'static str {

@@ -51,7 +51,7 @@ impl LogError {
     pub(crate) fn new(place: impl Display, why: impl Display) -> Self {
         LogError {
             place: place.to_string(),
-            why: why.to_string(),
+            why: concord_trace::abridged(&why.to_string()),
         }
     }
 }
