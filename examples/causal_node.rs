@@ -115,8 +115,7 @@ fn check(delivery: Delivery) -> Check<Model> {
         .expect([1, 2])
         .faulty_nodes([0])
         .crashes(1)
-        .losses(1)
-        .timer_messages(1);
+        .losses(1);
     Nodes::<Member>::cloned(scenario).config(delivery).check()
 }
 

@@ -93,13 +93,12 @@ impl Node for Counter {
 fn check(design: Design) -> Check<Model> {
     let add = |delta| Call::Add { delta };
     let scenario = Scenario::without_faults()
-        .clients([[add(2), add(1)], [add(-1), Call::Read]])
+        .clients([vec![add(2), add(1)], vec![Call::Read]])
         .eventual(history::Model::Counter)
         .faulty_nodes([0])
         .crashes(1)
         .data_losses(1)
-        .losses(1)
-        .timer_messages(1);
+        .losses(1);
     Nodes::<Counter>::cloned(scenario).config(design).check()
 }
 

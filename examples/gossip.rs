@@ -69,8 +69,7 @@ fn check(announce: Announce) -> Check<Model> {
     let scenario = Scenario::without_faults()
         .clients([[1], [2]])
         .crashes(1)
-        .losses(1)
-        .timer_messages(1);
+        .losses(1);
     Nodes::<Highest>::cloned(scenario).config(announce).check()
 }
 

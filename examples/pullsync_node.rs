@@ -114,8 +114,7 @@ fn check(new_epoch: NewEpoch) -> Check<Model> {
         .converges(false)
         .crashes(1)
         .data_losses(1)
-        .losses(1)
-        .timer_messages(1);
+        .losses(1);
     Nodes::<Store>::cloned(scenario)
         .config(new_epoch)
         .invariant("synced_is_stored", |views| {

@@ -385,8 +385,18 @@ def check_order_of_ids_is_stated(project: Project) -> None:
     with project.edited(('"add_ok"}', '"add_ok", "tag": node.fresh_id()}')):
         for model in ["node/cluster", "node/crdt"]:
             report = " ".join(project.check(model, 0, scenario, model).split())
-            is_stated = report.count("one order of fresh ids") == 1
+            is_stated = report.count("two orders of fresh ids") == 1
             project.require(is_stated, f"{model} does not state its order of ids once", report)
+
+
+def check_second_order_reverses_ids(project: Project) -> None:
+    scenario = project.scenario(nodes=2, calls=1, crdt={"operations": 1, "merges": 1})
+    start = "def start() -> None:\n"
+    for comparison in ["<", ">"]:
+        ordered = f"{start}    assert node.fresh_id() {comparison} node.fresh_id()\n"
+        with project.edited((start, ordered)):
+            for model in ["node/cluster", "node/crdt"]:
+                project.check(f"{model} with {comparison}", 1, scenario, model)
 
 
 def check_walks_order_ids_at_random(project: Project) -> None:
@@ -573,6 +583,7 @@ def check_language(concord: Path, language: Language) -> Counts:
         if language.name == "python":
             check_nondeterministic_walks(project)
             check_order_of_ids_is_stated(project)
+            check_second_order_reverses_ids(project)
             check_walks_order_ids_at_random(project)
         untimed = project.with_fixture(FIXTURES)
         counts |= check_fixture(untimed, CASES)

@@ -5,8 +5,8 @@
 const { test } = require("node:test");
 const { assertNoViolation, assertViolation, simulate } = require("./drivers.js");
 
-const crashes = { nodes: 2, calls: 4, crashes: 3, converges: false };
-const powerLosses = { ...crashes, power_loss: true };
+const powerLosses = { nodes: 2, calls: 4, crashes: 3, converges: false };
+const crashes = { ...powerLosses, power_loss: false };
 // Each simulation launches several processes, and `crashes.test.js` covers the same faults through the protocol.
 const long = { skip: !process.env.CONCORD_SOAK && "long" };
 

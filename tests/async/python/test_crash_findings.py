@@ -5,8 +5,8 @@ import os
 import pytest
 from driver import NOTHING_FOUND, VIOLATED, Tools
 
-CRASHES = {"calls": [["issue"] * 3, []], "crashes": 3, "converges": False}
-POWER_LOSSES = {**CRASHES, "power_loss": True}
+POWER_LOSSES = {"calls": [["issue"] * 3, []], "crashes": 3, "converges": False}
+CRASHES = {**POWER_LOSSES, "power_loss": False}
 
 # Shrinking each finding takes seconds.
 pytestmark = pytest.mark.skipif(not os.environ.get("CONCORD_SOAK"), reason="long")

@@ -1,5 +1,6 @@
 """The dates and the faults that concord gives to a simulated machine."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -32,7 +33,7 @@ def test_crash_within_a_step_is_found_and_shrunk(tools: Tools, kind: str, steps:
 
 
 def test_crash_within_a_step_spends_the_budget(tools: Tools) -> None:
-    report = miss(tools, "crash-restart-1", {"crashes": 1})
+    report = miss(tools, "crash-restart-1", {"crashes": 1, "power_loss": False})
     assert "(power_loss)" in report
     assert "precede its crash" not in report
 
@@ -90,10 +91,23 @@ def test_suspected_livelock_states_how_long_the_program_could_wait(tools: Tools)
     assert "could not be tested by skipping time: too many ticks at once" in report
 
 
-def test_power_loss_needs_its_key(tools: Tools) -> None:
-    report = find(tools, "power-loss", {"crashes": 1, "power_loss": True})
+def test_crash_may_be_a_power_loss_unless_the_scenario_rules_it_out(tools: Tools) -> None:
+    report = find(tools, "power-loss", {"crashes": 1})
     assert "by a power loss" in report or "loses power" in report
-    miss(tools, "power-loss", {"crashes": 1})
+    miss(tools, "power-loss", {"crashes": 1, "power_loss": False})
+
+
+def test_counterexample_keeps_its_default_for_power_loss(tools: Tools, tmp_path: Path) -> None:
+    folder = tmp_path / "found"
+    find(tools, "power-loss", {"crashes": 1}, f"--out={folder}")
+    rerun(tools, "power-loss", {"crashes": 1}, folder)
+    # A file of an earlier release lacks the bound.
+    [file] = folder.glob("*.json")
+    saved = json.loads(file.read_text())
+    del saved["bounds"]["power_loss"]
+    file.write_text(json.dumps(saved))
+    rerun(tools, "power-loss", {"crashes": 1}, folder, code=VIOLATED)
+    rerun(tools, "power-loss", {"crashes": 1, "power_loss": True}, folder)
 
 
 def test_connection_times_out_only_after_a_fault(tools: Tools) -> None:

@@ -101,7 +101,7 @@ fn each_client_of_a_node_has_a_session_of_its_own() {
         .eventual(DataType::Counter)
         .read_your_writes(true);
     let check = || counters(Pending::All, &scenario).check();
-    check().run().assert_holds();
+    check().allow("vacuous:converges").run().assert_holds();
     let walked = check().simulate(walks());
     assert!(walked.error().is_none(), "{walked}");
     assert_eq!(walked.verdict("eventual"), Verdict::Unknown, "{walked}");

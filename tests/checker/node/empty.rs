@@ -83,10 +83,11 @@ impl<const CONNECTS: bool> Node for Scripted<CONNECTS> {
     }
 }
 
-/// Returns a check of these nodes, which need not change their numbers.
+/// Returns a check of these nodes, which need not change their numbers or have a peer.
 fn scripted(scenario: Scenario, script: Script) -> Check<Model> {
     let nodes = Nodes::<Scripted>::cloned(scenario).config(script);
-    nodes.check().threads(1).allow("no_change")
+    let check = nodes.check().threads(1);
+    check.allow("no_change").allow("vacuous:converges")
 }
 
 fn scenario(text: &str) -> Scenario {
@@ -136,6 +137,19 @@ fn assert_calls(calls: &Value, omission: Option<&str>) {
     println!("{calls}");
     let scenario = Scenario::without_faults().clients([calls.as_array().unwrap().clone()]);
     assert_in_every_method(&scenario, obeys, omission);
+}
+
+#[test]
+fn convergence_needs_two_views() {
+    let alone = Scenario::without_faults().clients([[json!(["write", "ok", 1])]]);
+    let vacuous = Some("`converges` is vacuous");
+    for (scenario, omission) in [(alone.clone(), vacuous), (alone.converges(false), None)] {
+        let nodes = || Nodes::<Scripted>::cloned(scenario.clone()).config(obeys as Script);
+        for method in [Method::Search, Method::Pairs] {
+            assert_omission(&nodes().check().method(method).run(), omission);
+        }
+        assert_omission(&nodes().simulate(walks()), omission);
+    }
 }
 
 #[test]
@@ -262,8 +276,9 @@ fn connections_are_an_omission_only_if_all_are_refused() {
         (|_, _, _| (), None),
     ];
     for (script, omission) in cases {
-        let nodes = || Nodes::<Scripted<true>>::cloned(scenario("nodes = 1\ncalls = 0"));
-        let check = || nodes().config(script).check().threads(1).allow("no_change");
+        let nodes =
+            || Nodes::<Scripted<true>>::cloned(scenario("nodes = 1\ncalls = 0").converges(false));
+        let check = || nodes().config(script).check().threads(1);
         assert_omission(&check().run(), omission);
         assert_omission(&check().simulate(walks()), omission);
     }
@@ -323,7 +338,8 @@ fn property_that_no_walk_decides_is_unchecked_and_fails_a_strict_simulation() {
 #[test]
 fn strict_simulation_fails_if_a_bound_leaves_one_node() {
     for (replicas, code) in [(1, 1), (2, 3)] {
-        let check = scripted(scenario("nodes = 2\ncalls = 0"), gossips);
+        let nodes = Nodes::<Scripted>::cloned(scenario("nodes = 2\ncalls = 0"));
+        let check = nodes.config(gossips as Script).check().allow("no_change");
         let arguments = format!("simulate gossip --walks 3 --strict --bound replicas={replicas}");
         command(vec![model("gossip", check)], &arguments, code);
     }

@@ -131,7 +131,7 @@ fn walks_pass_only_a_fresh_generation() {
 #[test]
 fn pass_states_its_backups_and_its_order_of_ids() {
     for (arguments, code, order) in [
-        ("check --strict", 0, "one order of fresh ids"),
+        ("check --strict", 0, "two orders of fresh ids"),
         (SIMULATE, 3, "each walk orders fresh ids at random"),
     ] {
         let check = counters(Generation::Fresh, 1).check();
@@ -260,8 +260,57 @@ fn ordered_drawers(is_ascending: bool) -> Nodes<Drawer> {
 }
 
 #[test]
+fn every_method_tries_both_orders_of_the_ids_of_two_nodes() {
+    for is_ascending in [true, false] {
+        for method in [Method::Auto, Method::Search, Method::Pairs] {
+            let checked = ordered_drawers(is_ascending).check().method(method).run();
+            assert_eq!(checked.error(), None);
+            assert!(!checked.holds(), "{checked}");
+            assert_eq!(
+                checked.has_violation(),
+                method != Method::Pairs,
+                "{checked}"
+            );
+        }
+    }
+}
+
+#[test]
+fn search_compares_any_two_ids_of_one_node_both_ways() {
+    for [first, second] in [[0, 1], [1, 0], [0, 2], [2, 0], [1, 2], [2, 1]] {
+        let nodes = Nodes::<Drawer>::cloned(draws(&[&[()]])).config(Mode::Saves);
+        let nodes = nodes.history_invariant("ordered", move |calls, _| {
+            let mut replies = calls.iter().flat_map(|call| &call.reply);
+            replies.all(|ids| ids[first] < ids[second])
+        });
+        assert_eq!(nodes.run().verdict("ordered"), Verdict::Violated);
+    }
+}
+
+#[test]
+fn either_order_of_ids_can_reach_a_goal() {
+    for is_ascending in [true, false] {
+        let nodes = Nodes::<Drawer>::cloned(draws(&[&[()], &[()]])).config(Mode::Saves);
+        let nodes = nodes.sometimes("ordered", move |views| {
+            let ids = views[0].flatten().zip(views[1].flatten());
+            ids.is_some_and(|(a, b)| (a < b) == is_ascending)
+        });
+        nodes.run().assert_holds();
+    }
+}
+
+#[test]
+fn saved_search_keeps_its_order_of_ids() {
+    let folder = TempDir::new().unwrap();
+    let out = folder.path().display();
+    let models = || vec![model("counter", ordered_drawers(true).check())];
+    command(models(), "check --bound reversed_ids=0", 0);
+    command(models(), &format!("check --out {out}"), 1);
+    command(models(), &format!("rerun {out}"), 0);
+}
+
+#[test]
 fn walks_try_both_orders_of_the_ids_of_two_nodes() {
-    ordered_drawers(true).run().assert_holds();
     for is_ascending in [true, false] {
         let walked = ordered_drawers(is_ascending).simulate(Walks::mixed(1, 30));
         assert_eq!(walked.verdict("ordered"), Verdict::Violated, "{walked}");
@@ -329,8 +378,9 @@ fn pair_invariant_covers_the_ids_after_a_data_loss() {
         let scenario = draws(&[&[()], &[()]]).data_losses(data_losses);
         Nodes::<Drawer>::cloned(scenario)
             .config(Mode::Saves)
+            // These are the first ids of the two orders.
             .invariant("first_id", |views| {
-                views[0].flatten().is_none_or(|id| id == 20)
+                views[0].flatten().is_none_or(|id| [20, 9999].contains(&id))
             })
             .check()
             .method(Method::Pairs)

@@ -321,7 +321,7 @@ impl Node for Events {
 fn added_timers_each_fire_unless_the_timer_is_set_again() {
     for (sets_again, firings) in [(false, 2), (true, 1)] {
         let scenario = Scenario::without_faults().nodes(1).calls(0).expect(firings);
-        let nodes = Nodes::<Events>::cloned(scenario).config(sets_again);
+        let nodes = Nodes::<Events>::cloned(scenario.converges(false)).config(sets_again);
         nodes.run().assert_holds();
     }
 }

@@ -168,6 +168,7 @@ fn harmless_conversions_are_accepted_in_every_place() {
             decoding(place, &sample)
                 .check()
                 .allow("no_change")
+                .allow("vacuous:converges")
                 .run()
                 .assert_holds();
         }
@@ -238,6 +239,7 @@ fn compared_view_is_refused_only_if_another_view_has_its_json() {
     carrier(one_call(), Place::View, &shadowed_write())
         .check()
         .allow("no_change")
+        .allow("vacuous:converges")
         .run()
         .assert_holds();
     for sample in [Sample::Pong(1), Sample::Float(Some(f64::NAN))] {

@@ -238,6 +238,7 @@ fn liveness_predicate_gets_the_calls_of_the_search() {
 #[test]
 fn listed_calls_get_the_fresh_letters_of_the_search() {
     let scenario = cluster(1).clients([["$fresh"; 2]]).expect(u32::from('i'));
+    let scenario = scenario.converges(false);
     let script: Script = |node, input, _| {
         if let Input::Call(Value::String(letter)) = input {
             node.number = letter.as_bytes()[0].into();
@@ -909,6 +910,7 @@ fn sample_is_inconclusive_if_live_nodes_cannot_check_a_property() {
 fn sample_of_live_nodes_pursues_a_skipped_goal_without_reporting_it() {
     let below = |limit: u64| {
         let scenario = cluster(1).clients([["next"; 6]]).expect(7);
+        let scenario = scenario.converges(false);
         let small = move |views: &[Option<u64>]| views[0] < Some(limit);
         nodes(scenario, announces).invariant("small", small).check()
     };

@@ -291,8 +291,8 @@ fn scenario_properties_hold_or_report_their_values() {
         ("operations-once", "calls = [[], []]\nlosses = 1", "", 3, &["fault never injected: losses=1"]),
         ("register-forwards", "calls = [[{ type = 'write', value = 1 }]]\nlinearizable = 'register'", "", 3, &["no read returns"]),
         ("register-forwards", register, "--max-states 3", 3, &["`converges` needs a `view`"]),
-        ("snapshot", "calls = [[1], []]", "--bound replicas=1", 0, &["--bound waives vacuous:converges"]),
-        ("snapshot", "calls = [[1], []]", "--bound replicas=1 --strict", 3, &["no two replicas were compared"]),
+        ("snapshot", "calls = [[1], []]", "--bound replicas=1", 3, &["vacuous:converges"]),
+        ("snapshot", "calls = [[1]]", "", 3, &["vacuous:converges"]),
         ("register-forwards", register, "", 3, &["`converges` needs a `view`"]),
         ("register-forwards", register, "--allow no_view", 0, &["allowed no_view"]),
         ("register-forwards", register, "--bound losses=1", 1, &["calls_return is violated", "at b never gets a reply"]),
@@ -427,7 +427,7 @@ fn null_fields_count_as_absent() {
 
 /// Checks a node that keeps the number of its calls in the first field of its snapshot, whose keys are not sorted.
 fn check_positional_node(extra_fields: &str) -> Ran {
-    let project = Project::new("calls = [[1, 1]]\nexpect = 2");
+    let project = Project::new("calls = [[1, 1]]\nexpect = 2\nconverges = false");
     let script = format!(
         r#"while read -r line; do
             count=$(echo "$line" | sed -n 's/.*"state":{{"[a-z]*":\([0-9]\).*/\1/p')

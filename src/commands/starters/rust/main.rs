@@ -115,7 +115,6 @@ fn check_servers() -> Checked<Model> {
         .crashes(1)
         .losses(1)
         .duplicates(1)
-        .timer_messages(1)
         .expect(1);
     Nodes::<Server>::cloned(scenario).check().run()
 }

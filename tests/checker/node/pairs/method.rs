@@ -168,6 +168,7 @@ fn unreachable_sometimes_fails_despite_a_proof() {
 #[test]
 fn fault_without_a_witness_is_still_an_omission() {
     let alone = Scenario::without_faults().partitions(1).clients([[1]]);
+    let alone = alone.converges(false);
     let checked = gossip(alone.clone()).check().run();
     assert!(!checked.holds(), "{checked}");
     assert_eq!(checked.omissions()[0].name, "no_fault:partitions");
@@ -177,7 +178,7 @@ fn fault_without_a_witness_is_still_an_omission() {
 
 #[test]
 fn single_node_needs_no_fault_of_messages() {
-    let alone = Scenario::standard().clients([[1]]);
+    let alone = Scenario::standard().clients([[1]]).converges(false);
     gossip(alone).check().run().assert_holds();
 }
 
