@@ -23,7 +23,7 @@ mod weakest;
 
 use std::sync::Arc;
 
-use concord_checker::registry::{Budget, Named, Subject as _, question};
+use concord_checker::registry::{BoundRules, Budget, Named, Subject as _, question};
 use concord_search::model::Bounds;
 
 use crate::definitions::view::Reading;
@@ -180,7 +180,7 @@ impl<R: Reading> Invariants<R> {
     /// Rules out all faults except these, in place of an earlier choice.
     ///
     /// The search then takes any one of them, in place of its usual faults, and the bound `faults` allows more. If
-    /// [`Invariants::bound`] sets the budget of one of them, such as `crashes`, that is its limit, and the search takes
+    /// [`Invariants::bound`] or `--bound` sets the budget of one of them, such as `crashes`, that is its limit, and the search takes
     /// each other one once. The catalog's search always takes one of each.
     pub fn only_faults(mut self, allowed: impl IntoIterator<Item = Event>) -> Self {
         let allowed = Vec::from_iter(allowed);
@@ -201,11 +201,12 @@ impl<R: Reading> Invariants<R> {
     #[must_use]
     pub fn models(&self) -> [Named; 2] {
         let (models, refusal) = self.bounded_models();
-        let asked = self.clone();
-        question(models, move |bounds, changed| {
-            let objection = refusal.clone().or_else(|| asked.objection(bounds));
-            objection.or_else(|| asked.exceeded_limit(bounds, changed))
-        })
+        let rules = Rules {
+            asked: self.clone(),
+            has_common_budget: has_common_budget(&models[0]),
+            refusal,
+        };
+        question(models, rules)
     }
 
     /// Finds the minimal sets of faults that break each invariant and each liveness property.
@@ -230,8 +231,7 @@ impl<R: Reading> Invariants<R> {
     /// Returns the two models with their bounds set, and the reason why a bound is refused, if one is.
     fn bounded_models(&self) -> ([Named; 2], Option<String>) {
         let mut models = (self.subject.models)(&self.properties);
-        let has_common_budget = models[0].bounds(Budget::Quick).contains_key(ANY_FAULT);
-        for (budget, to) in self.budgets(has_common_budget) {
+        for (budget, to) in self.budgets(has_common_budget(&models[0]), &[]) {
             let set = models[0].set_bound(budget, to);
             set.expect("the search has the budgets of its subject");
         }
@@ -247,8 +247,11 @@ impl<R: Reading> Invariants<R> {
         (models, refusal)
     }
 
-    /// Returns the values that the chosen and the excluded faults give to the search's budgets.
-    fn budgets(&self, has_common_budget: bool) -> Vec<(&'static str, u64)> {
+    /// Returns the values that the chosen and the excluded faults give to the search's budgets, except those that the user
+    /// has set. `changed` names the bounds that were set without [`Invariants::bound`].
+    fn budgets(&self, has_common_budget: bool, changed: &[&str]) -> Vec<(&'static str, u64)> {
+        let is_set =
+            |name: &str| changed.contains(&name) || self.bounds.iter().any(|it| it.0 == name);
         let mut values = Vec::from_iter(self.excluded_budgets().map(|(_, budget)| (budget, 0)));
         let is_chosen = |event: &Event| {
             self.chosen.iter().flatten().any(|it| it == event) && !self.properties.excludes(*event)
@@ -258,10 +261,7 @@ impl<R: Reading> Invariants<R> {
             .faults
             .iter()
             .filter(|(event, _)| is_chosen(event));
-        let is_limited = |budgets: &[&str]| {
-            let mut set = self.bounds.iter().map(|(name, _)| name);
-            set.any(|name| budgets.contains(name) && *name != BACKUPS)
-        };
+        let is_limited = |budgets: &[&str]| budgets.iter().any(|it| is_set(it) && *it != BACKUPS);
         // Any fault can spend the common budget, and would so exceed a limit of its own.
         let is_shared = has_common_budget && !chosen.clone().any(|(_, it)| is_limited(it));
         for (_, budgets) in chosen {
@@ -274,8 +274,9 @@ impl<R: Reading> Invariants<R> {
                 let is_needed = takes_one || *budget == BACKUPS;
                 values.push((budget, is_needed.into()));
             }
-            values.extend(is_shared.then_some((ANY_FAULT, 1)));
+            values.extend(has_common_budget.then_some((ANY_FAULT, is_shared.into())));
         }
+        values.retain(|(budget, _)| !is_set(budget));
         values
     }
 
@@ -284,23 +285,6 @@ impl<R: Reading> Invariants<R> {
         let faults = self.subject.faults.iter();
         let excluded = faults.filter(|(event, _)| self.properties.excludes(*event));
         excluded.flat_map(|(event, budgets)| budgets.iter().map(|budget| (*event, *budget)))
-    }
-
-    /// Returns why a changed budget of a chosen fault would be no limit, with the remedy.
-    fn exceeded_limit(&self, bounds: &Bounds, changed: &[&str]) -> Option<String> {
-        let common = bounds.get(ANY_FAULT)?.as_u64()?;
-        if self.chosen.is_none() || common == 0 || changed.contains(&ANY_FAULT) {
-            return None;
-        }
-        let faults = self.subject.faults.iter();
-        let allowed = faults.filter(|(event, _)| !self.properties.excludes(*event));
-        let mut budgets = allowed.flat_map(|(_, budgets)| *budgets);
-        let budget = budgets.find(|it| changed.contains(*it) && **it != BACKUPS)?;
-        Some(format!(
-            "{budget}={} is no limit, because {ANY_FAULT}={common} allows any fault of `only_faults` besides; also set \
-             {ANY_FAULT}=0 and the budgets of the other faults, or {ANY_FAULT}={common} to keep it",
-            bounds.get(*budget)?
-        ))
     }
 
     /// Returns why a bound is on a fault that can never occur, with the remedy.
@@ -327,6 +311,30 @@ impl<R: Reading> Invariants<R> {
             })?;
         idle(budget, format!("also set {needed}={least}"))
     }
+}
+
+/// The rules of the bounds of some questions.
+struct Rules<R> {
+    asked: Invariants<R>,
+    has_common_budget: bool,
+    /// The reason why a bound of the questions is refused, if one is.
+    refusal: Option<String>,
+}
+
+impl<R: Reading> BoundRules for Rules<R> {
+    fn implied(&self, changed: &[&str]) -> Vec<(&'static str, u64)> {
+        self.asked.budgets(self.has_common_budget, changed)
+    }
+
+    fn objection(&self, bounds: &Bounds) -> Option<String> {
+        self.refusal
+            .clone()
+            .or_else(|| self.asked.objection(bounds))
+    }
+}
+
+fn has_common_budget(search: &Named) -> bool {
+    search.bounds(Budget::Quick).contains_key(ANY_FAULT)
 }
 
 fn predicate<R>(holds: impl Fn(&View<R>) -> bool + Send + Sync + 'static) -> Measure<R> {

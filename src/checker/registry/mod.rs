@@ -27,7 +27,7 @@ pub use list::{ListedModel, ListedProperty, ListedSystem, Listing};
 pub use named::{Named, model, model_with};
 pub use names::{DECLARED, Models, Target, names, resolve, targets};
 pub use precompiled::Precompiled;
-pub use question::question;
+pub use question::{BoundRules, question};
 pub use subject::Subject;
 pub use variant_of::VariantOf;
 

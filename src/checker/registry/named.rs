@@ -44,9 +44,9 @@ pub struct Named {
     pub(super) faulty: Vec<Source>,
     pub(super) settings: Settings,
     pub(super) options: CheckOptions,
-    may_stop: bool,
-    safety_only: bool,
-    open: Option<OpenCheck>,
+    pub(super) may_stop: bool,
+    pub(super) safety_only: bool,
+    pub(super) open: Option<OpenCheck>,
     defers_audits: bool,
     /// The walks that replace the search, if the model is sampled.
     pub(super) sample: Option<Walks>,
@@ -402,9 +402,10 @@ impl Subject for Named {
         backend: &Backend,
         observer: &dyn Observer,
     ) -> Result<Run, SearchError> {
-        let search = |model: &Named| model.search_once(variant, budget, limits, backend, observer);
+        let search =
+            |model: &Named| model.search_or_recall(variant, budget, limits, backend, observer);
         let mut run = self.answer(budget, backend, &search)?;
-        self.share_witnesses(&mut run, budget, limits, observer);
+        self.share_witnesses(&mut run, budget, limits, observer)?;
         Ok(run)
     }
 
@@ -431,6 +432,9 @@ impl Subject for Named {
     }
 
     fn explain(&self, found: &Counterexample) -> Option<Explanation> {
+        if let Some(partner) = self.partner().filter(|it| it.name == found.model) {
+            return partner.explain(found);
+        }
         self.replaying(found).find_map(|model| {
             let mut explanation = explain_found(&model, found)?;
             let docs = model.schema().documented.iter().chain(&self.properties);
@@ -468,7 +472,10 @@ impl Subject for Named {
         settings.bounds.push((bound.to_owned(), to));
         settings.symmetry = false;
         self.quick.configured(&settings).accepted?;
-        self.settings.bounds = settings.bounds;
+        self.settings.bounds = match &mut self.question {
+            Some(question) => question.change(bound, to),
+            None => settings.bounds,
+        };
         Ok(())
     }
 

@@ -2,47 +2,86 @@
 //!
 //! A question has two models, a search and its walks.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use concord_search::counterexample::explanation::Saved;
 use concord_search::error::SearchError;
-use concord_search::limits::{Limits, Notice, Observer};
-use concord_search::model::{BELOW, Bounds, Kind, Verdict};
+use concord_search::limits::{Limits, Notice, Observer, Stop};
+use concord_search::model::{BELOW, Bounds, Kind, Settings, Verdict};
 use concord_search::omission::Omission;
 
 use super::named::Named;
-use super::{Budget, Subject as _};
-use crate::engine::{Backend, Run, vacuity};
+use super::{Budget, CheckOptions, Subject as _};
+use crate::engine::{Backend, OpenCheck, Run, vacuity};
 
-type Objection = Arc<dyn Fn(&Bounds, &[&str]) -> Option<String> + Send + Sync>;
+/// The rules that relate the bounds of a question's models.
+pub trait BoundRules: Send + Sync {
+    /// Returns the values that follow for other bounds of the search if the user sets the bounds with these names.
+    fn implied(&self, changed: &[&str]) -> Vec<(&'static str, u64)>;
 
-#[derive(Clone)]
-pub(super) struct Question {
-    /// The other model, which may reach a witness in place of this one.
-    partner: Arc<Named>,
-    objection: Objection,
-    /// The number of changes of bounds that the question itself has made.
-    own_changes: usize,
+    /// Returns why a model cannot be checked under these bounds. Unlike the setter of one bound, it sees them all.
+    fn objection(&self, bounds: &Bounds) -> Option<String>;
 }
 
-/// Makes two models with the same properties one question, so that only one of them need reach each witness.
-///
-/// `objection` returns why a model cannot be checked under some bounds. Unlike the setter of one bound, it sees them all,
-/// and the names of those that were changed later, as by `--bound`.
-pub fn question(
-    [mut first, mut second]: [Named; 2],
-    objection: impl Fn(&Bounds, &[&str]) -> Option<String> + Send + Sync + 'static,
-) -> [Named; 2] {
-    let objection: Objection = Arc::new(objection);
-    [first.question, second.question] =
-        [(&first, &second), (&second, &first)].map(|(own, partner)| {
-            Some(Question {
-                partner: Arc::new(partner.clone()),
-                objection: Arc::clone(&objection),
-                own_changes: own.settings.bounds.len(),
-            })
+const SEARCH: usize = 0;
+
+/// One model's part in a question.
+#[derive(Clone)]
+pub(super) struct Question {
+    shared: Arc<Shared>,
+    /// The position of the model in [`Shared::models`].
+    index: usize,
+    /// The bounds that were set later, as by `--bound`.
+    changes: Vec<(String, u64)>,
+}
+
+struct Shared {
+    /// The search and the walks, as the question has configured them.
+    models: [Named; 2],
+    rules: Box<dyn BoundRules>,
+    /// The finished runs of each model in a command, which may need one both for itself and for its partner.
+    runs: [Mutex<Vec<(RunKey, Run)>>; 2],
+}
+
+/// The settings that determine a run if no limit ends it.
+type RunKey = (Settings, CheckOptions, [bool; 2], OpenCheck, Budget);
+
+/// Makes a search and walks with the same properties one question, so that only one of them need reach each witness.
+pub fn question(models: [Named; 2], rules: impl BoundRules + 'static) -> [Named; 2] {
+    let shared = Arc::new(Shared {
+        models,
+        rules: Box::new(rules),
+        runs: Default::default(),
+    });
+    [0, 1].map(|index| shared.model(index))
+}
+
+impl Shared {
+    fn model(self: &Arc<Self>, index: usize) -> Named {
+        let mut model = self.models[index].clone();
+        model.question = Some(Question {
+            shared: Arc::clone(self),
+            index,
+            changes: Vec::new(),
         });
-    [first, second]
+        model
+    }
+}
+
+impl Question {
+    /// Records a change of a bound, and returns all bounds of the model.
+    pub(super) fn change(&mut self, bound: &str, to: u64) -> Vec<(String, u64)> {
+        self.changes.push((bound.to_owned(), to));
+        let mut bounds = self.shared.models[self.index].settings.bounds.clone();
+        if self.index == SEARCH {
+            let changed = Vec::from_iter(self.changes.iter().map(|(name, _)| &**name));
+            let implied = self.shared.rules.implied(&changed).into_iter();
+            bounds.extend(implied.map(|(name, to)| (name.to_owned(), to)));
+        }
+        bounds.extend_from_slice(&self.changes);
+        bounds
+    }
 }
 
 impl Named {
@@ -90,18 +129,72 @@ impl Named {
                  quantity stays below N"
             ));
         }
-        let changes = self.settings.bounds.iter().skip(question.own_changes);
-        (question.objection)(&bounds, &Vec::from_iter(changes.map(|(name, _)| &**name)))
+        question.shared.rules.objection(&bounds)
     }
 
-    /// Excuses the witnesses and the premises of `leads_to` that only the question's other model reaches.
+    /// Checks the correct model or a variant. Within a command, a model of a question is checked only once.
+    pub(super) fn search_or_recall(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        backend: &Backend,
+        observer: &dyn Observer,
+    ) -> Result<Run, SearchError> {
+        let search = || self.search_once(variant, budget, limits, backend, observer);
+        let (Some(question), Some(open), Backend::Memory) = (&self.question, self.open, backend)
+        else {
+            return search();
+        };
+        let flags = [self.may_stop, self.safety_only];
+        let key = (
+            self.settings.clone(),
+            self.options.clone(),
+            flags,
+            open,
+            budget,
+        );
+        // The lock lets a second thread wait for the result instead of computing it too.
+        let runs = question.shared.runs[question.index].lock();
+        let mut runs = runs.unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, run)) = runs.iter().find(|(known, _)| *known == key) {
+            return Ok(run.clone());
+        }
+        let run = search()?;
+        if run.stop.is_none() {
+            runs.push((key, run.clone()));
+        }
+        Ok(run)
+    }
+
+    /// Returns the question's other model, with the settings of this one.
+    pub(super) fn partner(&self) -> Option<Named> {
+        let question = self.question.as_ref()?;
+        let mut partner = question.shared.model(1 - question.index);
+        partner.settings = Settings {
+            bounds: partner.settings.bounds,
+            ..self.settings.clone()
+        };
+        for (name, to) in &question.changes {
+            // The two models share only some of their bounds.
+            let _ = partner.set_bound(name, *to);
+        }
+        partner.options.clone_from(&self.options);
+        partner.may_stop = self.may_stop;
+        partner.safety_only = self.safety_only;
+        partner.open = self.open;
+        Some(partner)
+    }
+
+    /// Lets the question's other model look for the witnesses and the premises of `leads_to` that a run lacks. A violation
+    /// that it finds fails the run.
     pub(super) fn share_witnesses(
         &self,
         run: &mut Run,
         budget: Budget,
         limits: &Limits,
         observer: &dyn Observer,
-    ) {
+    ) -> Result<(), SearchError> {
         let mut missed = Vec::new();
         for property in &run.properties {
             let omission = match property.kind {
@@ -112,28 +205,31 @@ impl Named {
                 missed.push((property.name.clone(), omission));
             }
         }
-        let Some(question) = self.question.as_ref().filter(|_| !missed.is_empty()) else {
-            return;
+        let Some(partner) = self.partner().filter(|_| !missed.is_empty()) else {
+            return Ok(());
         };
-        let mut partner = Named::clone(&question.partner);
-        partner.settings.only = missed.iter().map(|(name, _)| name.clone()).collect();
-        for (name, to) in &self.settings.bounds {
-            // The two models share only some of their bounds.
-            let _ = partner.set_bound(name, *to);
-        }
         observer.notice(&Notice::Hint(format!(
             "{} has not reached `{}`, so {} looks for it too",
             run.model,
-            partner.settings.only.join("` or `"),
+            Vec::from_iter(missed.iter().map(|(name, _)| &**name)).join("` or `"),
             partner.name()
         )));
-        let Ok(other) = partner.search_once(None, budget, limits, &Backend::Memory, &()) else {
-            return;
+        let spent = Duration::from_secs_f64(run.seconds);
+        let limits = Limits {
+            timeout: limits.timeout.map(|all| all.saturating_sub(spent)),
+            // The limit of a round is for this model alone.
+            max_states: self.open.map_or(limits.max_states, |open| open.max_states),
+            ..limits.clone()
         };
+        let other = partner.search_or_recall(None, budget, &limits, &Backend::Memory, &())?;
         run.seconds += other.seconds;
         for (name, omission) in missed {
-            if has_met(&other, &name, &omission) {
+            let is_met = has_met(&other, &name, &omission);
+            // A run that has ended early does not show that the witness is unreachable.
+            if is_met || !other.complete {
                 run.excuse(&omission);
+            }
+            if is_met {
                 run.omissions.retain(|it| *it != omission);
                 let note = format!("only {} reaches `{name}`", other.model);
                 for assurance in run.assurance.iter_mut() {
@@ -141,6 +237,33 @@ impl Named {
                 }
             }
         }
+        adopt_failures(run, other);
+        Ok(())
+    }
+}
+
+/// Adds the violations, the error and the limit of a partner's run to the run that has asked for it.
+fn adopt_failures(run: &mut Run, mut other: Run) {
+    run.error = run.error.take().or(other.error);
+    match other.stop {
+        Some(Stop::Interrupt) => run.stop = other.stop,
+        Some(_) => run.cuts.push(format!("a limit ended {}", other.model)),
+        None => {}
+    }
+    other
+        .properties
+        .retain(|it| it.verdict == Verdict::Violated);
+    for property in other.properties {
+        let name = property.name.clone();
+        match run.properties.iter_mut().find(|it| it.name == name) {
+            Some(own) if own.verdict == Verdict::Violated => continue,
+            Some(own) => *own = property,
+            None => run.properties.push(property),
+        }
+        let found = other
+            .counterexamples
+            .extract_if(.., |it| it.property == name);
+        run.counterexamples.extend(found);
     }
 }
 

@@ -132,14 +132,14 @@ fn budget_of_a_chosen_fault_is_its_limit() {
 }
 
 #[test]
-fn later_budget_of_a_chosen_fault_needs_the_common_one() {
+fn later_budget_of_a_chosen_fault_is_its_limit_too() {
     let counter = invariants::counter().only_faults([Event::Crash, Event::DiskLoss]);
-    let [mut searched, _] = counter.always("true", |_| true).models();
-    searched.set_bound("data_losses", 0).unwrap();
-    let error = search(&searched, 10).error.expect("it is refused");
-    assert!(error.contains("data_losses=0 is no limit"), "{error}");
-    searched.set_bound("faults", 0).unwrap();
-    assert_eq!(search(&searched, 10).error, None);
+    let [mut later, _] = counter.models();
+    later.set_bound("data_losses", 0).unwrap();
+    let [earlier, _] = counter.bound("data_losses", 0).models();
+    let bounds = later.bounds(Budget::Quick);
+    assert_eq!(bounds, earlier.bounds(Budget::Quick));
+    assert_eq!([&bounds["crashes"], &bounds["faults"]], [1, 0]);
 }
 
 #[test]

@@ -1,5 +1,8 @@
 //! Liveness, quantities, shared witnesses and the weakest assumptions.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use concord::advanced::Named;
 use concord::cli::{Console, command_with};
 use concord::models::invariants::{self, Broadcast, Counter, Event, Invariants, View};
@@ -7,6 +10,8 @@ use concord_checker::engine::Judgement;
 use concord_checker::registry::Subject as _;
 use concord_search::counterexample::rerun::RerunKind;
 use concord_search::model::Verdict;
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
 
 use super::{increments, is_monotonic, search, verdict, walk};
 use crate::runs::replay;
@@ -218,6 +223,45 @@ fn witness_needs_only_one_model() {
     // The search's queue holds two messages, and that of the walks up to five.
     assert_eq!(judgement(4), Judgement::Pass);
     assert_eq!(judgement(6), Judgement::Fail);
+}
+
+#[test]
+fn violation_that_the_partner_of_a_model_finds_fails_its_check() {
+    let mut random = ChaCha8Rng::seed_from_u64(fuzzer::seed());
+    for _ in 0..3 {
+        // The search's queue holds two messages, so only the walks reach the witness and violate the invariant.
+        let witness = random.random_range(3..=4);
+        let limit = random.random_range(3..=4);
+        let broadcast = small_broadcast()
+            .sometimes("long", move |view| view.nodes[0].waiting.len() == witness)
+            .always("short", move |view| view.nodes[0].waiting.len() < limit);
+        let [searched, walked] = broadcast.models();
+        let run = search(&searched, 1_000_000);
+        assert_eq!(verdict(&run, "short"), Verdict::Violated);
+        let found = &run.counterexamples[0];
+        assert_eq!(replay(&walked, found).kind, RerunKind::Confirmed);
+        assert!(searched.explain(found).is_some());
+        let (code, output) = command(broadcast.models(), "check broadcast/search");
+        assert_eq!(code, 1, "{output}");
+    }
+}
+
+#[test]
+fn command_takes_the_walks_of_a_question_once() {
+    let evaluations = |names: &str| {
+        let count = Arc::new(AtomicUsize::new(0));
+        let counted = Arc::clone(&count);
+        let broadcast = small_broadcast().bound("threads", 2);
+        let broadcast = broadcast.sometimes("long", move |view| {
+            let is_long = view.nodes[0].waiting.len() == 4;
+            counted.fetch_add(is_long.into(), Ordering::Relaxed);
+            is_long
+        });
+        let (code, output) = command(broadcast.models(), &format!("check {names} --threads 1"));
+        assert_eq!(code, 0, "{output}");
+        count.load(Ordering::Relaxed)
+    };
+    assert_eq!(evaluations("broadcast"), evaluations("broadcast/walks"));
 }
 
 #[test]

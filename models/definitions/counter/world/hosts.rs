@@ -269,8 +269,8 @@ impl Cluster {
         let node = &self.nodes[index];
         let changed = node.committed.beyond(before);
         for key in changed.0.keys().filter(|key| key.ends_with(&*node.writer)) {
-            let total = changed.get(key).total;
-            let added = total.saturating_sub(before.get(key).total);
+            let total = || changed.get(key).total;
+            let added = || total().saturating_sub(before.get(key).total);
             for other in self.nodes.iter().filter(|other| other.index != index) {
                 let theirs = other.committed.get(key);
                 ensure!(
@@ -279,8 +279,8 @@ impl Cluster {
                     "{}'s own total of /{} should be {}, but is {}: it has counted on from {} instead of the {} that {} still has, so a merge will lose a count",
                     node.name(),
                     StoreKey::parse(key).path,
-                    theirs.total.saturating_add(added),
-                    total,
+                    theirs.total.saturating_add(added()),
+                    total(),
                     before.get(key).total,
                     theirs.total,
                     other.name()
