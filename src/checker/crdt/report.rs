@@ -195,7 +195,12 @@ impl Report {
             "inconclusive: the check has exercised too little".to_owned()
         } else {
             let operations = self.exhaustive.map_or(0, |it| it.operations);
-            format!("holds up to {}", counted(operations, "operation"))
+            let operations = counted(operations, "operation");
+            if self.run.is_sampled() {
+                format!("holds up to {operations}, and is sampled beyond")
+            } else {
+                format!("holds up to {operations}")
+            }
         }
     }
 }

@@ -114,6 +114,13 @@ impl<M: Model> Checked<M> {
         self.summary.run.sampled.as_ref()
     }
 
+    /// Returns whether random walks have taken the place of a search that exceeds the default extent, or of every
+    /// search. A property that [holds](Verdict::Holds) then does so only within the bounds of the last complete search.
+    #[must_use]
+    pub fn is_sampled(&self) -> bool {
+        self.summary.run.is_sampled()
+    }
+
     /// Returns the counterexample of each of the [walks' findings](Sampling::findings). They have no [`Checked::path`].
     #[must_use]
     pub fn findings(&self) -> &[Saved] {
@@ -362,6 +369,9 @@ impl Display for Summary {
                 "not every state was covered: the {method} ended at {end}"
             )?;
         }
+        if let Some(line) = self.run.unfinished_line() {
+            writeln!(f, "{line}")?;
+        }
         if let Some(sampled) = &self.run.sampled {
             write_wrapped(f, &format!("sampled: {sampled}"))?;
             if let Some(line) = sampled.restrictions_line() {
@@ -414,6 +424,7 @@ impl Details {
     ) -> fmt::Result {
         let is_verified = run.assurance.as_ref().is_some_and(|it| it.proof.is_some());
         let verdict = match property.verdict {
+            Verdict::Holds if run.is_sampled() => "sampled",
             Verdict::Holds if is_verified => "verified",
             Verdict::Holds => "holds",
             Verdict::Violated => "violated",

@@ -8,7 +8,9 @@ use concord_search::counterexample::path::Path;
 use concord_search::error::SearchError;
 use concord_search::invalid::is_endless;
 use concord_search::limits::Stop;
-use concord_search::model::{Bounds, COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
+use concord_search::model::{
+    Bounds, COMPUTABLE, Description, Kind, NO_DEADLOCK, PropertyInfo, Verdict,
+};
 use concord_search::proof::Proof;
 use concord_search::simulator::Activity;
 
@@ -55,6 +57,8 @@ pub(crate) struct Findings {
     pub(crate) changes: Vec<Change>,
     /// The limit that has ended a second search before its own maximum, and the bound of that search.
     pub(super) partial_search: Option<(Option<Stop>, Change)>,
+    /// The larger bounds under which the search has been repeated, and has not finished.
+    pub(super) unfinished: Vec<Change>,
     pub(crate) properties: Vec<Finding>,
     /// The largest search that has finished without a violation.
     pub(crate) exhausted: Option<Extent>,
@@ -151,6 +155,7 @@ impl Findings {
             has_depth: true,
             changes: Vec::new(),
             partial_search: None,
+            unfinished: Vec::new(),
             properties,
             exhausted: None,
             activity: Activity::default(),
@@ -198,6 +203,11 @@ impl Findings {
     pub(super) fn has_violation(&self) -> bool {
         let mut properties = self.properties.iter();
         properties.any(|it| it.verdict == Verdict::Violated)
+    }
+
+    /// Returns whether the check has ended with a violation, an error or an interrupt, which nothing later overrides.
+    pub(super) fn is_final(&self) -> bool {
+        self.has_violation() || self.is_aborted()
     }
 
     pub(super) fn proof(&self) -> Option<&Proof> {
@@ -276,11 +286,7 @@ impl Findings {
         let guard = self
             .properties
             .pop_if(|p| p.property.doc.name == COMPUTABLE);
-        for finding in &mut self.properties {
-            if matches!(finding.verdict, Verdict::Holds | Verdict::Unreached) {
-                finding.verdict = Verdict::Unknown;
-            }
-        }
+        self.retract_exhaustive_verdicts();
         let property = PropertyInfo::new(COMPUTABLE, Kind::Always);
         let unlocated = Finding::new(property, Verdict::Violated)
             .by(Strategy::Search)
@@ -288,6 +294,28 @@ impl Findings {
         let located = guard.filter(|guard| guard.verdict == Verdict::Violated);
         self.properties.push(located.unwrap_or(unlocated));
         self.run.complete = false;
+    }
+
+    /// Retracts the verdicts that need all executions, if a failure such as a node's exception has ended some of them.
+    pub(super) fn retract_conditional_verdicts(&mut self) {
+        // A deadlock is required only so that a selection keeps it. No step could have followed it.
+        let ends_executions =
+            |property: &PropertyInfo| property.is_required && property.doc.name != NO_DEADLOCK;
+        let mut violated = self
+            .properties
+            .iter()
+            .filter(|it| it.verdict == Verdict::Violated);
+        if violated.any(|it| ends_executions(&it.property)) {
+            self.retract_exhaustive_verdicts();
+        }
+    }
+
+    fn retract_exhaustive_verdicts(&mut self) {
+        for finding in &mut self.properties {
+            if matches!(finding.verdict, Verdict::Holds | Verdict::Unreached) {
+                finding.verdict = Verdict::Unknown;
+            }
+        }
     }
 
     /// Records the verdicts and the counterexamples, and returns the result.

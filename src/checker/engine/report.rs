@@ -159,6 +159,10 @@ pub struct Run {
     /// The parts of the run that a limit has cut short, apart from its main search.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub cuts: Vec<String>,
+    /// The larger bounds whose search exceeds the default extent, such as `calls=4`. Walks have taken its place, so a
+    /// pass is only sampled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unfinished_search: Option<String>,
     /// The settings and restrictions that qualify the verdicts. A simulation and an invalid model have none.
     #[serde(flatten)]
     pub assurance: Option<Assurance>,
@@ -291,6 +295,19 @@ impl Run {
     /// Returns the [states of an unfinished search under a larger bound](Assurance::partial_states).
     pub fn partial_states(&self) -> Option<usize> {
         self.assurance.as_ref()?.partial_states
+    }
+
+    /// Returns whether random walks have taken the place of a search, so that a pass proves nothing about it.
+    pub fn is_sampled(&self) -> bool {
+        self.strategy == Strategy::Simulation || self.unfinished_search.is_some()
+    }
+
+    /// Returns the line that says why a run with a complete search is [sampled](Run::is_sampled).
+    pub fn unfinished_line(&self) -> Option<String> {
+        let bounds = self.unfinished_search.as_ref()?;
+        Some(format!(
+            "only sampled beyond that: a search with {bounds} exceeds the default extent"
+        ))
     }
 
     /// Returns whether the run has taken walks on the live replicas of a CRDT or of nodes.

@@ -128,7 +128,7 @@ fn run_within(
 }
 
 fn open_stages(model: &Description<'_>, budget: Budget) -> Vec<Stage> {
-    stages::check(Some((budget, OpenBound::of(model).unwrap())), false)
+    stages::check(Some((budget, OpenBound::of(model, &[]).unwrap())), false)
 }
 
 /// A default extent that covers four operations.
@@ -218,7 +218,7 @@ fn convergence_ends_at_the_fewest_operations_that_violate_a_property() {
     let ran = run_within(Some(SMALL_WORK), &Limits::default(), 1, |model| {
         let bound = OpenBound {
             required: 2,
-            ..OpenBound::of(model).unwrap()
+            ..OpenBound::of(model, &[]).unwrap()
         };
         stages::convergence(bound, Some(Budget::default()))
     });

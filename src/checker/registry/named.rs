@@ -298,9 +298,8 @@ impl Named {
             fixed: self.fixed_bounds(),
             ..Plan::new(search)
         };
-        let open = self.open.filter(|_| self.settings.bounds.is_empty());
         let describe = &mut |bounds: &[_]| self.describe_with(variant, budget, bounds);
-        let (model, findings) = plan.check(describe, open)?;
+        let (model, findings) = plan.check(describe, self.open)?;
         Ok(self.qualified(findings.finish(&model, self.job(variant))))
     }
 

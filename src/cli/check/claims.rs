@@ -92,6 +92,7 @@ impl<'a> Claim<'a> {
             let indent = if line.starts_with(' ') { "" } else { "  " };
             lines.push(format!("{indent}{line}"));
         }
+        lines.extend(self.run.unfinished_line().map(|line| format!("  {line}")));
         lines.extend(main_properties([self.run]).map(|names| format!("  properties: {names}")));
         if !self.restrictions().is_empty() {
             lines.push(format!(

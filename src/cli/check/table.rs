@@ -13,8 +13,8 @@ use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
 pub fn verdict(run: &Run) -> (&'static str, Style) {
     match (run.judgement(), run.is_correct()) {
         (Judgement::Pass, true) if run.strategy == Strategy::Induction => ("proved", GREEN),
+        (Judgement::Pass, true) if run.is_sampled() => ("sampled", GREEN),
         (Judgement::Pass, true) if run.strategy == Strategy::Pairs => ("verified", GREEN),
-        (Judgement::Pass, true) if run.strategy == Strategy::Simulation => ("sampled", GREEN),
         (Judgement::Pass, true) => ("holds", GREEN),
         (Judgement::Pass, false) => ("caught", GREEN),
         (Judgement::Fail, true) if run.has(Verdict::Violated) => ("VIOLATED", RED),

@@ -220,6 +220,7 @@ fn property_row(model: &ModelView<'_>, property: &Property) -> Html {
 /// Renders the verdict on one property of a run.
 pub(super) fn verdict_mark(run: &Run, verdict: Verdict) -> Html {
     let (class, text) = match verdict {
+        Verdict::Holds if run.is_sampled() => ("good", "✓ sampled"),
         Verdict::Holds if run.strategy == Strategy::Pairs => ("good", "✓ verified"),
         Verdict::Holds => ("good", "✓ holds"),
         Verdict::Reached => ("good", "✓ reached"),

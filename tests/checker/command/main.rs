@@ -6,6 +6,7 @@ mod bounds;
 mod comparisons;
 mod console;
 mod cuts;
+mod laws;
 #[cfg(unix)]
 mod links;
 mod reports;

@@ -5,7 +5,7 @@ use concord_search::readable::counted;
 use concord_search::simulator::Work;
 
 use super::stages::Pace;
-use super::{Change, DEFAULT_WALKS, Execution};
+use super::{Batch, Change, DEFAULT_WALKS, Execution};
 use crate::engine::findings::Findings;
 
 impl Execution<'_, '_, '_> {
@@ -53,8 +53,8 @@ impl Execution<'_, '_, '_> {
     }
 
     /// Records walks that the timeout has ended before the default extent.
-    pub(super) fn cut_walks(&mut self, walked: &Findings) {
-        let walks = self.plan.walks;
+    pub(super) fn cut_walks(&mut self, walked: &Findings, batch: Batch<'_>) {
+        let walks = batch.walks;
         if walked.run.stop != Some(Stop::Time) || walks.is_sample {
             return;
         }
@@ -62,7 +62,7 @@ impl Execution<'_, '_, '_> {
         let min_steps = if self.plan.needs_all_walks {
             u64::MAX
         } else if self.searched.is_some() {
-            self.plan.work.map_or(0, |work| work.walk_steps)
+            batch.max_steps.unwrap_or(0)
         } else {
             // A simulation with the default number of walks needs only as many steps as the walks of a check take.
             let simulator = model.schema().simulator.as_ref();

@@ -10,7 +10,7 @@ use concord_search::assurance::Comparison;
 use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Clock, Limits, Notice, Stop};
-use concord_search::model::{Description, Verdict};
+use concord_search::model::{Deepening, Description, Verdict};
 use concord_search::proof::{Attempt, Method, Proof};
 use concord_search::restriction::Restriction;
 use concord_search::simulator::Work;
@@ -19,7 +19,7 @@ use concord_search::time::{Deadline, Stopwatch, share};
 use super::pacing::{Pacer, SHARE};
 use super::{Change, Models, Plan};
 use crate::engine::findings::{Finding, Findings};
-use crate::engine::report::Strategy;
+use crate::engine::report::{Run, Strategy};
 use crate::engine::run::Search;
 use crate::engine::simulation::witnesses;
 use crate::engine::vacuity;
@@ -74,8 +74,16 @@ impl Decision<'_> {
         let changes = self.changes.as_slice();
         let short = (!pacer.is_forced).then(|| self.short_search(models.with(changes)));
         // The short search reports nothing to the observer, so the whole search has to find that result again.
-        if short.as_ref().is_some_and(is_final) {
-            return self.search(None, models);
+        if short.as_ref().is_some_and(Findings::is_final) {
+            let whole = self.search(None, models)?;
+            // A limit can end the whole search before it gets that far.
+            return Ok(match short {
+                Some(mut short) if !whole.is_final() && short.has_violation() => {
+                    short.changes = changes.to_vec();
+                    short
+                }
+                _ => whole,
+            });
         }
         let mut attempt = pacer.advance(if pacer.is_forced || self.work.is_some() {
             Duration::MAX
@@ -86,7 +94,7 @@ impl Decision<'_> {
             let findings = self.search(Some(pacer), models)?;
             // The prover has advanced during the search. If it has succeeded, it has ended the search early.
             attempt = pacer.status();
-            if !matches!(attempt, Attempt::Proved(..)) || is_final(&findings) {
+            if !matches!(attempt, Attempt::Proved(..)) || findings.is_final() {
                 return Ok(unproved(pacer, findings, pacer.reason(attempt)));
             }
         }
@@ -107,8 +115,8 @@ impl Decision<'_> {
         Ok(unproved(pacer, findings, why))
     }
 
-    /// Runs a search, and then one in memory under the first of the model's larger bounds that is due. Returns the second
-    /// result if that completes or finds a violation, and otherwise the first.
+    /// Runs a search, and then one in memory for each of the model's larger bounds that is due. Returns the result of the
+    /// last one that completes or finds a violation.
     fn search(
         &self,
         pacer: Option<&Pacer<'_>>,
@@ -118,51 +126,52 @@ impl Decision<'_> {
             pacer,
             ..self.search
         };
-        let mut changes = self.changes.clone();
-        let model = models.audited(&changes);
-        let mut first = search.run_on(model, self.plan.backend)?;
-        first.changes.clone_from(&changes);
-        let deepening = model.deepening().into_iter().find(|deepening| {
-            // A search that fails fast ends at a spurious counterexample, and so is not complete.
-            let is_due = if deepening.is_refinement {
-                first.run.stop.is_none() && first.properties.iter().any(|it| it.is_spurious)
+        let model = models.audited(&self.changes);
+        let mut accepted = search.run_on(model, self.plan.backend)?;
+        accepted.changes.clone_from(&self.changes);
+        let mut partial = Vec::new();
+        for deepening in model.deepening() {
+            if !self.plan.deepens || !is_due(&deepening, &accepted) {
+                continue;
+            }
+            let changes = [&accepted.changes[..], &[(deepening.bound, deepening.to)]].concat();
+            let limits = &self.up_to(deepening.max_states);
+            let mut deeper = Search { limits, ..search }.run_in_memory(models.audited(&changes));
+            deeper.changes = changes;
+            accepted.run.seconds += deeper.run.seconds;
+            accepted.run.peak_bytes = accepted.run.peak_bytes.max(deeper.run.peak_bytes);
+            if deeper.run.complete || deeper.is_final() {
+                deeper.run.seconds = accepted.run.seconds;
+                deeper.run.peak_bytes = accepted.run.peak_bytes;
+                accepted = deeper;
             } else {
-                first.run.complete
-            };
-            is_due && deepening.kinds.iter().any(|kind| first.run.has_taken(kind))
-        });
-        let Some(deepening) = deepening.filter(|_| self.plan.deepens && !first.has_violation())
-        else {
-            return Ok(first);
-        };
-
-        changes.push((deepening.bound, deepening.to));
-        let limits = &self.up_to(deepening.max_states);
-        let mut second = Search { limits, ..search }.run_in_memory(models.audited(&changes));
-        second.changes = changes;
-        second.run.seconds += first.run.seconds;
-        second.run.peak_bytes = second.run.peak_bytes.max(first.run.peak_bytes);
-        if second.run.complete || is_final(&second) {
-            return Ok(second);
+                partial.push((deepening, deeper.run));
+            }
         }
-        // The second search need not finish, so the first result stands with a restriction.
-        first.run.seconds = second.run.seconds;
-        first.run.peak_bytes = second.run.peak_bytes;
+        for (deepening, run) in partial {
+            self.add_partial(&mut accepted, &deepening, &run);
+        }
+        Ok(accepted)
+    }
+
+    /// Records a search under a larger bound that has not finished.
+    fn add_partial(&self, findings: &mut Findings, deepening: &Deepening, partial: &Run) {
+        let change = (deepening.bound, deepening.to);
+        findings.unfinished.push(change);
         let due = self.work.map_or(usize::MAX, |work| work.states);
-        let has_all_states = second.run.stop == Some(Stop::States)
+        let has_all_states = partial.stop == Some(Stop::States)
             && self.search.limits.state_limit() >= due.min(deepening.max_states);
-        first.partial_search =
-            (!has_all_states).then_some((second.run.stop, (deepening.bound, deepening.to)));
-        if let Some(assurance) = &mut first.run.assurance {
-            let states = second.run.states;
-            assurance.partial_states = Some(states);
+        if !has_all_states {
+            findings.partial_search = Some((partial.stop, change));
+        }
+        if let Some(assurance) = &mut findings.run.assurance {
+            assurance.partial_states = assurance.partial_states.max(Some(partial.states));
             assurance.restrictions.push(Restriction::PartialSearch {
                 bound: deepening.bound,
                 value: deepening.to,
-                states,
+                states: partial.states,
             });
         }
-        Ok(first)
     }
 
     /// Returns the limits with at most this number of states.
@@ -202,7 +211,7 @@ impl Decision<'_> {
         proof: Proof,
         restrictions: Vec<Restriction>,
     ) -> Option<String> {
-        if is_final(findings) {
+        if findings.is_final() {
             return None;
         }
         let assurance = findings.run.assurance.as_mut().expect("there is no error");
@@ -252,9 +261,17 @@ impl Decision<'_> {
     }
 }
 
-/// Returns whether a search has ended with a violation, an error or an interrupt, which no proof overrides.
-fn is_final(findings: &Findings) -> bool {
-    findings.has_violation() || findings.is_aborted()
+/// Returns whether the search under a larger bound follows these findings.
+fn is_due(deepening: &Deepening, findings: &Findings) -> bool {
+    let run = &findings.run;
+    let is_spurious = findings.properties.iter().any(|it| it.is_spurious);
+    // A search that fails fast ends at a spurious counterexample, and so is not complete.
+    let follows = if deepening.is_refinement {
+        run.stop.is_none() && is_spurious
+    } else {
+        run.complete
+    };
+    follows && !findings.is_final() && deepening.kinds.iter().any(|kind| run.has_taken(kind))
 }
 
 /// Adds the prover's effort to the findings, and the reason if there is no proof.

@@ -36,7 +36,7 @@ impl Decision<'_> {
     fn needs_second_order(&self, first: &Findings, models: &mut Models<'_, '_>) -> bool {
         let mut restrictions = first.run.assurance.iter().flat_map(|it| &it.restrictions);
         let has_ids = restrictions.any(|it| *it == Restriction::OneIdOrder);
-        let has_passed = first.run.complete && !first.has_violation() && !first.is_aborted();
+        let has_passed = first.run.complete && !first.is_final();
         let is_open = self.plan.deepens && !self.plan.fixed.iter().any(|it| it == REVERSED_IDS);
         // The checkpoints and the workers of another backend belong to one search.
         let is_in_memory = matches!(self.plan.backend, Backend::Memory);

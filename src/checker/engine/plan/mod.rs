@@ -6,6 +6,7 @@ mod id_order;
 pub(super) mod pacing;
 mod probing;
 pub(crate) mod stages;
+mod unfinished;
 
 use std::time::{Duration, Instant};
 
@@ -108,7 +109,7 @@ impl<'a> Plan<'a> {
             timeout,
         });
         let simulator = model.schema().simulator.as_ref();
-        let open = budget.zip(OpenBound::of(model));
+        let open = budget.zip(OpenBound::of(model, &self.fixed));
         let requested_walks = simulator.map_or(0, |it| it.requested_walks());
         let omission = self.omission(model);
         let omission = omission.filter(|_| open.is_some() || requested_walks > 0);
@@ -169,6 +170,8 @@ impl<'a> Plan<'a> {
             walked: None,
             pace: Pace::Whole,
             largest: 0,
+            unsearched: None,
+            has_sampled_unfinished: false,
             estimate: Duration::ZERO,
             is_cut_off: false,
             remaining_work: 1.0,
@@ -180,12 +183,14 @@ impl<'a> Plan<'a> {
             execution.run(stage)?;
         }
         let mut findings = execution.take_findings();
+        execution.report_unfinished(&mut findings);
         let model = execution.models.take(&findings.changes);
         // A sample has further omissions, once it is known to be complete.
         if !self.walks.is_sample {
             findings.conclude_omissions(&model);
         }
         findings.list_unchecked();
+        findings.retract_conditional_verdicts();
         findings.add_cuts(execution.cuts);
         Ok((model, findings))
     }
@@ -244,6 +249,24 @@ fn spent_share(total: Work, findings: &Findings) -> f64 {
         + steps as f64 * ITERATIONS_PER_STEP / total.proof_iterations as f64
 }
 
+/// The settings of the walks that one stage takes.
+#[derive(Clone, Copy)]
+struct Batch<'a> {
+    search: Search<'a>,
+    walks: Walks,
+    /// The number of steps after which no further walk on live replicas counts.
+    max_steps: Option<u64>,
+    deadline: Option<Deadline<'a>>,
+}
+
+/// The kind of a stage's walks.
+#[derive(Clone, Copy)]
+enum Walker {
+    States,
+    /// Walks on live replicas, with the bound that a probe changes.
+    Live(Option<Change>),
+}
+
 /// The state of a plan between its stages.
 struct Execution<'a, 'f, 'm> {
     plan: &'a Plan<'a>,
@@ -260,6 +283,10 @@ struct Execution<'a, 'f, 'm> {
     pace: Pace,
     /// The largest value of the open bound that an optional search has covered.
     largest: u64,
+    /// The next value of the open bound, unless it is known to add no state.
+    unsearched: Option<Change>,
+    /// Whether [`Task::SampleUnfinished`] has taken its walks.
+    has_sampled_unfinished: bool,
     /// The expected duration of the search with the next value of the open bound.
     estimate: Duration,
     /// Whether the end of its stage has cut off a required search.
@@ -293,10 +320,14 @@ impl<'a> Execution<'a, '_, '_> {
             Task::Decide(change) if may_widen => self.require(change, deadline)?,
             Task::Resume if may_search && self.is_cut_off => self.require(None, deadline)?,
             Task::Probe => self.probe_by_search(may_search, deadline)?,
-            Task::Enlarge { bound, is_thorough } if may_widen => {
-                self.enlarge(bound, is_thorough, deadline)?;
+            Task::Enlarge { bound, is_thorough } => {
+                self.unsearched = bound.after(self.largest);
+                if may_widen {
+                    self.enlarge(bound, is_thorough, deadline)?;
+                }
             }
-            Task::WalkStates if may_walk => self.walk(deadline, |it, model| it.walk_states(model)),
+            Task::SampleUnfinished if may_widen => self.sample_unfinished(deadline),
+            Task::WalkStates if may_walk => self.walk(self.batch(deadline), Walker::States),
             // A search without walks has nothing to report about them.
             Task::WalkLive { .. } if self.plan.walks.count == 0 && self.searched.is_some() => {}
             Task::WalkLive { .. } if has_ended => {
@@ -317,8 +348,8 @@ impl<'a> Execution<'a, '_, '_> {
                 } else {
                     self.before_probe(deadline)
                 };
-                self.walk(own, |it, model| it.walk_live(model));
-                self.probe_by_walks(deadline);
+                self.walk(self.batch(own), Walker::Live(None));
+                self.probe_by_walks(self.batch(deadline));
             }
             Task::Audit => self.audit()?,
             _ => {}
@@ -416,7 +447,7 @@ impl<'a> Execution<'a, '_, '_> {
                 break;
             }
             let larger = self.decide(Some(change), &limits, deadline, work)?;
-            let is_final = larger.has_violation() || larger.is_aborted();
+            let is_final = larger.is_final();
             // An unfinished search is discarded, so that the check still holds under the smaller bound.
             if !is_final && !larger.run.complete {
                 self.report_shortage(larger.run.stop, change);
@@ -425,12 +456,14 @@ impl<'a> Execution<'a, '_, '_> {
             }
             let is_saturated = self.searched.as_ref().map(Findings::size) == Some(larger.size());
             if !is_final && is_saturated && !is_thorough {
+                self.unsearched = None;
                 break;
             }
             if due.is_some() {
                 self.cut_partial_search(&larger);
             }
             self.largest = value;
+            self.unsearched = bound.after(value);
             self.accept(larger);
             if is_final {
                 break;
@@ -503,28 +536,55 @@ impl<'a> Execution<'a, '_, '_> {
         self.searched = Some(findings);
     }
 
-    fn walk(
-        &mut self,
-        deadline: Option<Deadline<'_>>,
-        walker: fn(&Simulation<'_>, &Description<'_>) -> Findings,
-    ) {
-        let simulation = Simulation {
-            plan: self.plan,
-            stopwatch: self.stopwatch,
-            deadline,
-            is_alone: self.searched.is_none(),
-            change: None,
+    /// Returns the walks of the current stage.
+    fn batch(&self, deadline: Option<Deadline<'a>>) -> Batch<'a> {
+        Batch {
+            search: self.plan.search,
+            walks: self.plan.walks,
             max_steps: self.work().map(|work| work.walk_steps),
+            deadline,
+        }
+    }
+
+    /// Takes walks on the model with these bounds changed.
+    fn take_walks(&mut self, batch: Batch<'_>, walker: Walker, changes: &[Change]) -> Findings {
+        let plan = Plan {
+            search: batch.search,
+            walks: batch.walks,
+            fixed: self.plan.fixed.clone(),
+            ..*self.plan
         };
-        let model = self.models.with(&[]);
-        let mut findings = catch_mistake(|| walker(&simulation, model))
-            .unwrap_or_else(|error| Findings::invalid(model, self.plan.search.job, &error));
-        self.cut_walks(&findings);
+        let change = match walker {
+            Walker::Live(change) => change,
+            Walker::States => None,
+        };
+        let simulation = Simulation {
+            plan: &plan,
+            stopwatch: self.stopwatch,
+            deadline: batch.deadline,
+            is_alone: self.searched.is_none() && change.is_none(),
+            change,
+            max_steps: batch.max_steps,
+        };
+        let model = self.models.with(changes);
+        let walk = || match walker {
+            Walker::Live(_) => simulation.walk_live(model),
+            // Only the description of a simulation is guarded already.
+            Walker::States if model.guard.is_none() => simulation.walk_states(&model.guarded()),
+            Walker::States => simulation.walk_states(model),
+        };
+        catch_mistake(walk)
+            .unwrap_or_else(|error| Findings::invalid(model, plan.search.job, &error))
+    }
+
+    /// Takes walks on the user's model, and adds their findings to those of the earlier ones.
+    fn walk(&mut self, batch: Batch<'_>, walker: Walker) {
+        let mut findings = self.take_walks(batch, walker, &[]);
+        self.cut_walks(&findings, batch);
         match self.walked.take().filter(|_| findings.error().is_none()) {
             // These walks have begun with the earlier ones, and may not have got as far.
             Some(earlier) if self.pace == Pace::Spare => {
-                let is_final = findings.has_violation() || findings.is_aborted();
-                if !is_final && findings.walks() <= earlier.walks() {
+                if !findings.is_final() && findings.walks() <= earlier.walks() {
                     findings = earlier;
                 }
             }

@@ -1,16 +1,14 @@
 //! Runs the searches and the walks of a model's [`Probe`]. Their violations fail the check like any other.
 
 use concord_search::error::SearchError;
-use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Limits, Stop};
 use concord_search::model::Verdict;
 use concord_search::simulator::Probe;
 use concord_search::time::Deadline;
 
-use super::{Execution, Plan};
+use super::{Batch, Change, Execution, Walker};
 use crate::engine::findings::Findings;
 use crate::engine::run::Search;
-use crate::engine::simulation::Simulation;
 use crate::engine::simulation::campaign::scope;
 
 /// The workload up to which only the user's timeout limits the time of a probe. Two operations can be concurrent.
@@ -27,6 +25,8 @@ const OWN_SHARE: f64 = 0.8;
 pub(super) struct Probed {
     /// The workload of the largest search that has finished, or 0.
     workload: u64,
+    /// The bound of the probe, if a search with it has not finished.
+    pub(super) unfinished: Option<Change>,
     has_walked: bool,
     is_interrupted: bool,
 }
@@ -84,6 +84,7 @@ impl<'a> Execution<'a, '_, '_> {
             self.probed.is_interrupted = findings.run.stop == Some(Stop::Interrupt);
             let is_final = findings.has_violation() || findings.error().is_some();
             let has_ended = is_final || !findings.run.complete;
+            self.probed.unfinished = (!findings.run.complete).then_some((probe.bound, 1));
             if is_final {
                 self.adopt(findings);
             }
@@ -147,38 +148,17 @@ impl<'a> Execution<'a, '_, '_> {
     }
 
     /// Takes the walks of the probe, if the model's own have found nothing.
-    pub(super) fn probe_by_walks(&mut self, deadline: Option<Deadline<'a>>) {
+    pub(super) fn probe_by_walks(&mut self, mut batch: Batch<'_>) {
         let probe = self.probe().filter(|probe| probe.is_relevant);
-        let passed = self
-            .walked
-            .as_ref()
-            .filter(|it| !it.has_violation() && !it.is_aborted());
+        let passed = self.walked.as_ref().filter(|it| !it.is_final());
         let (Some(probe), Some(sampled)) = (probe, passed.and_then(|it| it.run.sampled.as_ref()))
         else {
             return;
         };
-        let mut walks = self.plan.walks.keep_going(false);
-        walks.count = sampled.walks.div_ceil(WALK_RATIO);
-        let plan = Plan {
-            search: Search {
-                observer: &(),
-                ..self.plan.search
-            },
-            walks,
-            fixed: self.plan.fixed.clone(),
-            ..*self.plan
-        };
-        let simulation = Simulation {
-            plan: &plan,
-            stopwatch: self.stopwatch,
-            deadline,
-            is_alone: false,
-            change: Some((probe.bound, 1)),
-            max_steps: self.work().map(|work| work.walk_steps),
-        };
-        let model = self.models.with(&[]);
-        let mut findings = catch_mistake(|| simulation.walk_live(model))
-            .unwrap_or_else(|error| Findings::invalid(model, plan.search.job, &error));
+        batch.search.observer = &();
+        batch.walks = batch.walks.keep_going(false);
+        batch.walks.count = sampled.walks.div_ceil(WALK_RATIO);
+        let mut findings = self.take_walks(batch, Walker::Live(Some((probe.bound, 1))), &[]);
         self.probed.is_interrupted = findings.run.stop == Some(Stop::Interrupt);
         self.probed.has_walked |= findings.walks() > 0;
         if findings.has_violation() || findings.error().is_some() {
@@ -198,6 +178,7 @@ impl<'a> Execution<'a, '_, '_> {
     /// Moves the results of the probe into the findings of the check.
     pub(super) fn report_probe(&mut self, findings: &mut Findings) {
         let probed = std::mem::take(&mut self.probed);
+        findings.unfinished.extend(probed.unfinished);
         let Some(probe) = self.probe().filter(|_| !findings.has_violation()) else {
             return;
         };

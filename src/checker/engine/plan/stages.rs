@@ -47,6 +47,8 @@ pub(super) enum Task {
     WalkStates,
     /// Takes random walks on live replicas, for at least this time.
     WalkLive { min_time: Duration },
+    /// Takes walks in place of the searches that have [not finished](super::unfinished), unless other stages take them.
+    SampleUnfinished,
     /// Repeats a required search that the end of its stage has cut off.
     Resume,
     /// Tests that the code behind the searched models is deterministic.
@@ -63,9 +65,11 @@ pub(crate) struct OpenBound {
 }
 
 impl OpenBound {
-    pub(crate) fn of(model: &Description<'_>) -> Option<Self> {
+    /// Returns the model's open bound, unless it is among the `fixed` ones.
+    pub(crate) fn of(model: &Description<'_>, fixed: &[String]) -> Option<Self> {
         let simulator = model.schema().simulator.as_deref()?;
-        let scope = scope(model, simulator);
+        let mut scope = scope(model, simulator);
+        scope.fixed = fixed.to_vec();
         let (name, max) = simulator.open_bound(&scope)?;
         let required = scope.bound(name)?;
         Some(OpenBound {
@@ -73,6 +77,12 @@ impl OpenBound {
             required,
             max,
         })
+    }
+
+    /// Returns the next value of the bound after that of an optional search, if it has one.
+    pub(super) fn after(self, value: u64) -> Option<Change> {
+        let next = self.required.max(value) + 1;
+        (next <= self.max).then_some((self.name, next))
     }
 }
 
@@ -127,6 +137,7 @@ pub(crate) fn check(open: Option<(Budget, OpenBound)>, has_walks: bool) -> Vec<S
     if has_walks {
         stages.extend(live_walks());
     }
+    stages.push(Task::SampleUnfinished.until(None));
     stages.push(Task::Audit.until(None));
     stages
 }
@@ -156,6 +167,7 @@ pub(crate) fn convergence(bound: OpenBound, budget: Option<Budget>) -> Vec<Stage
         None => {
             stages.push(Task::Probe.until(None));
             stages.extend(live_walks());
+            stages.push(Task::SampleUnfinished.until(None));
         }
     }
     stages
@@ -191,6 +203,7 @@ fn beyond(bound: OpenBound, is_thorough: bool, budget: Budget) -> Vec<Stage> {
         enlarge.until(budget.last_search()),
         Task::Probe.until(budget.last_search()),
         walk.until(None),
+        Task::SampleUnfinished.until(None),
     ];
     let mut stages = Vec::from(counted.map(|stage| stage.at(Pace::Work)));
     if let Some(time) = budget.spare {

@@ -29,7 +29,7 @@ use super::vacuity;
 use campaign::Campaign;
 
 /// The depth of [`Walks::mixed`] on a model that has no live replicas.
-const DEFAULT_DEPTH: usize = 100;
+pub(super) const DEFAULT_DEPTH: usize = 100;
 
 /// The seed, number and length of a simulation's random walks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,7 +24,7 @@ pub(crate) fn rerun(
     let mut model = Description::new(model, options);
     // A check changes these bounds by itself.
     let mut automatic = Vec::from_iter(model.deepening().iter().map(|it| it.bound));
-    automatic.extend(OpenBound::of(&model).map(|it| it.name));
+    automatic.extend(OpenBound::of(&model, &[]).map(|it| it.name));
     automatic.extend([OVERTAKEN, REVERSED_IDS]);
     let mut settings = Settings::default();
     let mut larger = Vec::new();
