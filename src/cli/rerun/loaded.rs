@@ -10,6 +10,7 @@ use concord_search::counterexample::format::run_name;
 use concord_search::counterexample::rerun::{Rerun, RerunKind};
 use concord_search::readable::visible;
 use concord_search::watch::Working;
+use concord_trace::abridged;
 use serde_json::{Map, Value};
 
 use super::earlier_releases;
@@ -134,7 +135,9 @@ impl Loaded {
     ) -> String {
         let recorded = &self.saved.counterexample;
         let property = &*recorded.property;
-        let name = run_name(&recorded.model, &recorded.variant);
+        // The file may be unusable because of these names.
+        let name = abridged(&run_name(&recorded.model, &recorded.variant));
+        let shown = abridged(property);
         if property.is_empty() {
             let steps = explained(recorded, explanation, layout, None);
             return format!("  a walk of {BOLD}{name}{BOLD:#}\n{steps}");
@@ -145,7 +148,7 @@ impl Loaded {
             _ => ("once violated", None),
         };
         let steps = explained(recorded, explanation, layout, violates);
-        format!("  {BOLD}{name}{BOLD:#} {tense} {BOLD}{property}{BOLD:#}\n{steps}")
+        format!("  {BOLD}{name}{BOLD:#} {tense} {BOLD}{shown}{BOLD:#}\n{steps}")
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use concord_checker::cluster::letter;
 use concord_search::model::Kind;
 use concord_search::omission::Omission;
+use concord_trace::abridged;
 
 use super::{Features, Predicate};
 use crate::Scenario;
@@ -267,11 +268,14 @@ pub(crate) fn failure(node: u8, failure: &Failure) -> (&'static str, String) {
     match failure {
         Failure::Error(text) => (
             NO_EXCEPTION,
-            format!("{node} raises an exception: {}", text.trim_end()),
+            format!("{node} raises an exception: {}", abridged(text.trim_end())),
         ),
         Failure::Assertion(text) => (
             ASSERTIONS,
-            format!("an assertion fails at {node}: {}", text.trim_end()),
+            format!(
+                "an assertion fails at {node}: {}",
+                abridged(text.trim_end())
+            ),
         ),
     }
 }

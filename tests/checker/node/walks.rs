@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use concord_checker::engine::Walks;
-use concord_checker::registry::model;
+use concord_checker::registry::{Subject as _, model};
 use concord_checker::{Check, Checked};
 use concord_logs::history::Model as DataType;
 use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
 use concord_search::counterexample::rerun::RerunVerdict;
-use concord_search::model::Verdict;
+use concord_search::model::{MarkKind, Verdict};
 use fuzzer::{seed, soak};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -420,6 +420,31 @@ fn saved_value_survives_crashes_but_no_data_loss() {
     let nodes = nodes(cluster(1).data_losses(1), announces);
     let steps = violation(&find(with_unique_replies(nodes)), "unique", "");
     assert_eq!(steps, ["call", "lose_data", "start", "call"]);
+}
+
+#[test]
+fn huge_message_of_a_failed_assertion_is_abridged() {
+    let checked = find(nodes(cluster(1), |_, _, context| {
+        context.assert(false, &"x".repeat(100_000));
+    }));
+    violation(&checked, "assertions", "xxx");
+    assert!(checked.to_string().len() < 5_000);
+}
+
+#[test]
+fn lost_disk_of_a_stopped_node_is_drawn_without_a_second_crash() {
+    let unique = |scenario| with_unique_replies(nodes(scenario, announces));
+    let checked = find(unique(cluster(1).data_losses(1)));
+    let mut found = checked.counterexample("unique").unwrap().clone();
+    let mut crash = found.steps[1].clone();
+    crash.action["kind"] = "crash".into();
+    found.steps.insert(1, crash);
+    found.bounds.insert("crashes".into(), 1.into());
+    let model = model("n", unique(cluster(1).data_losses(1).crashes(1)).check());
+    let steps = model.explain(&found).unwrap().steps;
+    let marks = steps[1..3].iter().flat_map(|step| &step.marks);
+    let kinds = Vec::from_iter(marks.map(|mark| mark.kind));
+    assert_eq!(kinds, [MarkKind::Crash, MarkKind::Fault]);
 }
 
 #[test]
