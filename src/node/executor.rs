@@ -192,7 +192,7 @@ pub(crate) fn observe<N: Node>(node: &N, wanted: Wanted, context: &mut Context<N
         // The offered calls are part of the node's state, and their order must not tell two states apart.
         ops.sort();
         ops.dedup();
-        context.answer.status.ops = ops;
+        context.answer.status.ops = ops.into();
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Debug, Display};
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 use std::time::Duration;
 
 use concord_checker::cluster::letter;
@@ -137,7 +138,7 @@ pub struct Status {
     /// The timers that are set, sorted.
     pub timers: Vec<Timer>,
     /// The client operations that the node offers in this state, sorted.
-    pub ops: Vec<Json>,
+    pub ops: Arc<[Json]>,
     /// The ends that a node in Rust has opened and not released, sorted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub opened: Vec<Connection>,

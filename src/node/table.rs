@@ -11,8 +11,8 @@ use concord_checker::cluster::letter;
 use concord_search::invalid::abort_check;
 use concord_search::restriction::Restriction;
 use concord_search::simulator::Activity;
-use foldhash::HashMap;
 use foldhash::fast::RandomState;
+use foldhash::{HashMap, HashSet};
 use indexmap::IndexMap;
 use serde::{Serialize, Serializer};
 
@@ -74,6 +74,10 @@ pub(crate) struct Memo {
     pub(crate) failed_step: Option<Step>,
     /// The interned states, keyed by their identity and by [`Step::reverses_ids`].
     states: HashMap<(Identity, bool), NodeState>,
+    /// The calls that any state offers. Most recur in every state, and would otherwise fill the memory with parsed copies.
+    offers: HashSet<Json>,
+    /// The distinct lists of those calls.
+    offer_lists: HashSet<Arc<[Json]>>,
     pub(crate) reactions: IndexMap<Step, Arc<Reaction>, RandomState>,
     /// The memoized evaluations of predicates: the explanation of a violation, or `None` if the predicate holds.
     pub(crate) evaluations: IndexMap<Evaluation, Option<String>, RandomState>,
@@ -95,6 +99,8 @@ impl Table {
             error: None,
             failed_step: None,
             states: HashMap::default(),
+            offers: HashSet::default(),
+            offer_lists: HashSet::default(),
             reactions: IndexMap::default(),
             evaluations: IndexMap::default(),
             activity: Activity::default(),
@@ -141,6 +147,7 @@ impl Table {
             let context = inputs(&step.history());
             Err(failure(runtime, Error::Invalid(why), &context))
         })?;
+        answer.status.ops = memo.share_offers(&answer.status.ops);
         let after = answer.is_done().then(|| memo.intern(step, &answer.status));
         // Most steps lead to a known state, whose values they can share.
         if let Some(after) = &after {
@@ -241,6 +248,21 @@ impl Memo {
     ) -> Result<Answer, Error> {
         let answer = self.executor.run(runtime, None, history);
         answer.map_err(|error| failure(runtime, error, &inputs(history)))
+    }
+
+    /// Returns the first copy of a list of offered calls. A new list gets the first copy of each call.
+    fn share_offers(&mut self, ops: &[Json]) -> Arc<[Json]> {
+        if let Some(first) = self.offer_lists.get(ops) {
+            return Arc::clone(first);
+        }
+        let share = |op: &Json| {
+            let first = self.offers.get(op).unwrap_or(op).clone();
+            self.offers.insert(first.clone());
+            first
+        };
+        let list: Arc<[Json]> = ops.iter().map(share).collect();
+        self.offer_lists.insert(Arc::clone(&list));
+        list
     }
 
     fn intern(&mut self, step: &Step, status: &Status) -> NodeState {

@@ -90,10 +90,6 @@ impl Node for Child {
         self.status.view.clone()
     }
 
-    fn ops(&self) -> Vec<Json> {
-        self.status.ops.clone()
-    }
-
     fn key(&self) -> Option<Key> {
         self.status.key.clone().map(|key| Key(Some(key)))
     }
@@ -107,6 +103,8 @@ impl Snapshots<Child> for JsonSnapshots {
         status.state = child.status.state;
         // Unlike a node in Rust, a process can have no view in some states and null in others.
         status.view = child.status.view;
+        // `Node::ops` would encode each call again.
+        status.ops = child.status.ops;
     }
 
     fn restore(&self, status: &Status) -> Child {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::num::NonZeroU32;
+use std::sync::Arc;
 use std::time::Duration;
 
 use concord_search::readable::visible_lines;
@@ -278,8 +279,14 @@ pub(crate) fn parse_description(line: &[u8]) -> Option<String> {
 }
 
 /// Parses the answer to a step. With `keeps_order`, it counts as `ordered`.
-pub(crate) fn parse_answer(line: &[u8], nodes: u8, keeps_order: bool) -> Result<Answer, String> {
-    parse_fields(Fields::parse(line)?, line, nodes, keeps_order)
+pub(crate) fn parse_answer(
+    line: &[u8],
+    nodes: u8,
+    keeps_order: bool,
+    known: &mut KnownOps,
+) -> Result<Answer, String> {
+    let (fields, ops) = Fields::of_step(line, known)?;
+    parse_fields(fields, ops, nodes, keeps_order)
 }
 
 /// The answers that a program has given, by their text. Many steps lead to one state without an output.
@@ -288,6 +295,7 @@ pub(crate) struct KnownAnswers {
     answers: HashMap<(Vec<u8>, u8, bool), Answer>,
     /// The size of the texts.
     bytes: usize,
+    ops: KnownOps,
 }
 
 impl KnownAnswers {
@@ -304,15 +312,19 @@ impl KnownAnswers {
         if let Some(answer) = self.answers.get(&key) {
             return Ok(answer.clone());
         }
-        let answer = parse_answer(&key.0, nodes, keeps_order)?;
+        let answer = parse_answer(&key.0, nodes, keeps_order, &mut self.ops)?;
         if self.bytes > Self::MAX_BYTES {
-            *self = KnownAnswers::default();
+            self.answers.clear();
+            self.bytes = 0;
         }
         self.bytes += key.0.len();
         self.answers.insert(key, answer.clone());
         Ok(answer)
     }
 }
+
+/// The sorted calls that one answer offers.
+type Ops = Arc<[Json]>;
 
 /// The calls that a program has offered, by their text. Most recur in every answer, and parsing them would cost more
 /// than the rest of a step.
@@ -321,13 +333,13 @@ pub(crate) struct KnownOps {
     calls: HashMap<Box<str>, Json>,
     /// The text of the last list, which most answers repeat.
     last_text: String,
-    last_list: Vec<Json>,
+    last_list: Ops,
 }
 
 impl KnownOps {
     const CAPACITY: usize = 1 << 16;
 
-    fn parse(&mut self, list: &RawValue) -> Option<Vec<Json>> {
+    fn parse(&mut self, list: &RawValue) -> Option<Ops> {
         if list.get() == self.last_text {
             return Some(self.last_list.clone());
         }
@@ -349,7 +361,7 @@ impl KnownOps {
                     .clone(),
             )
         });
-        self.last_list = ops.collect::<Option<_>>()?;
+        self.last_list = sorted_set(ops.collect::<Option<_>>()?).into();
         list.get().clone_into(&mut self.last_text);
         Some(self.last_list.clone())
     }
@@ -361,25 +373,19 @@ pub(crate) fn parse_live_answer(
     nodes: u8,
     known: &mut KnownOps,
 ) -> Result<(Answer, Option<u8>), String> {
-    let (mut fields, ops) = match Fields::with_known_ops(line, known) {
-        Some((fields, ops)) => (fields.validated()?, ops),
-        None => (Fields::parse(line)?, None),
-    };
+    let (mut fields, ops) = Fields::of_step(line, known)?;
     let instance = fields.take("instance", "the request's `instance`")?;
     let choices = fields.take("choices", "a list of numbers below 100")?;
     let crashed: Option<String> = fields.take("crashed", "a string")?;
-    let mut answer = parse_fields(fields, line, nodes, false)?;
+    let mut answer = parse_fields(fields, ops, nodes, false)?;
     answer.crashed = crashed.as_deref().map(excerpt);
     answer.choices = choices.unwrap_or_default();
-    if let Some(ops) = ops {
-        answer.status.ops = sorted_set(ops);
-    }
     Ok((answer, instance))
 }
 
 fn parse_fields(
     mut fields: Fields<'_>,
-    line: &[u8],
+    known_ops: Option<Ops>,
     nodes: u8,
     keeps_order: bool,
 ) -> Result<Answer, String> {
@@ -419,8 +425,8 @@ fn parse_fields(
     }
     invariants.extend(local_invariants.iter().map(|name| (name.clone(), false)));
     let ops = match fields.0.remove("ops").unwrap_or_default() {
-        Value::Null => None,
-        Value::Array(ops) => Some(Vec::from_iter(ops.into_iter().map(Json::new))),
+        Value::Null => known_ops,
+        Value::Array(ops) => Some(sorted_set(ops.into_iter().map(Json::new).collect()).into()),
         _ => return Err(fields.invalid("`ops` must be a list")),
     };
     let is_ordered = fields.take("ordered", "true or false")? == Some(true);
@@ -445,7 +451,7 @@ fn parse_fields(
                 .map(|view| Json::new(view).into_view()),
             durable: fields.0.remove("durable").map(Json::new),
             timers,
-            ops: sorted_set(ops.unwrap_or_default()),
+            ops: ops.unwrap_or_default(),
             fresh_ids: fields.take("fresh_ids", "a whole number")?.unwrap_or(0),
             ..Status::default()
         },
@@ -463,7 +469,7 @@ fn parse_fields(
         return Err(fields.invalid(why));
     }
     if is_ordered || keeps_order {
-        keep_order(&mut answer, line);
+        keep_order(&mut answer, fields.1);
     }
     Ok(answer)
 }
@@ -552,8 +558,16 @@ impl<'a> Fields<'a> {
         fields.validated()
     }
 
+    /// Parses the answer to a step. The fields lack `ops` if those are returned beside them.
+    fn of_step(line: &'a [u8], known: &mut KnownOps) -> Result<(Self, Option<Ops>), String> {
+        match Fields::with_known_ops(line, known) {
+            Some((fields, ops)) => Ok((fields.validated()?, ops)),
+            None => Ok((Fields::parse(line)?, None)),
+        }
+    }
+
     /// Returns the fields of a valid line apart from its `ops`, and those.
-    fn with_known_ops(line: &'a [u8], known: &mut KnownOps) -> Option<(Self, Option<Vec<Json>>)> {
+    fn with_known_ops(line: &'a [u8], known: &mut KnownOps) -> Option<(Self, Option<Ops>)> {
         let line = trim(line);
         let mut texts: BTreeMap<&str, &RawValue> = serde_json::from_slice(line).ok()?;
         let ops = match texts.remove("ops") {

@@ -486,7 +486,8 @@ impl Session {
         let restored = node.last.take().expect("the request is answered");
         let line = node.line(request, None);
         node.last = Some(Rc::clone(&restored));
-        let replayed = protocol::parse_answer(&self.process.ask(line)?, node.place[1], false);
+        let line = self.process.ask(line)?;
+        let replayed = protocol::parse_answer(&line, node.place[1], false, &mut self.known_ops);
         let replayed = replayed.map_err(Error::Invalid)?;
         let sends = |answer: &Answer| {
             let mut sends = Vec::from_iter(

@@ -78,12 +78,17 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
         };
     }
     let is_passive = variant == "passive" || variant == "one_writer" && node > 0;
+    let mut ops = Vec::from_iter((!is_passive).then_some(json!(1)));
+    if variant == "offers_much" {
+        // The model makes no reads, so this call adds no step.
+        ops.push(json!({ "type": "read", "keys": vec![json!({ "a": 0 }); 1000] }));
+    }
     json!({
         "state": ids,
         "view": ids.len(),
         "sends": sends,
         "timer": variant == "timer_writes" || variant == "gossips" || variant.starts_with("syncs"),
-        "ops": Vec::from_iter((!is_passive).then_some(1)),
+        "ops": ops,
         "invariants": Vec::from_iter(variant.ends_with("invariant").then_some("at_most_two")),
         "local_invariants": Vec::from_iter(variant.starts_with("local").then_some("at_most_two")),
     })
@@ -122,6 +127,12 @@ fn node_gets_only_calls_that_it_offers() {
     let omission = "concurrent updates were never compared";
     assert_checks("one_writer", "", "", 3, &[omission]);
     assert_checks("one_writer", "", "--allow no_concurrency", 0, &[omission]);
+}
+
+#[test]
+fn states_share_the_calls_that_they_offer() {
+    // A parsed copy of the large call takes more than half a megabyte.
+    assert_checks("offers_much", "operations = 4", "--memory 200M", 0, &[]);
 }
 
 #[test]
