@@ -351,15 +351,14 @@ impl KnownOps {
             if let Some(op) = self.calls.get(text) {
                 return Some(op.clone());
             }
-            let op = serde_json::from_str(text)
-                .ok()
-                .filter(|op| !has_rounded_integer(op));
-            Some(
-                self.calls
-                    .entry(text.into())
-                    .or_insert(Json::new(op?))
-                    .clone(),
-            )
+            // The brackets stand for the answer and the list, which count towards the limit on nesting.
+            let [[op]]: [[Value; 1]; 1] = serde_json::from_str(&format!("[[{text}]]")).ok()?;
+            if has_rounded_integer(&op) {
+                return None;
+            }
+            let op = Json::new(op);
+            self.calls.insert(text.into(), op.clone());
+            Some(op)
         });
         self.last_list = sorted_set(ops.collect::<Option<_>>()?).into();
         list.get().clone_into(&mut self.last_text);
@@ -575,7 +574,9 @@ impl<'a> Fields<'a> {
             None => None,
         };
         let parse = |(name, text): (&str, &RawValue)| {
-            Some((name.to_owned(), serde_json::from_str(text.get()).ok()?))
+            // The brackets stand for the answer, which counts towards the limit on nesting.
+            let [value]: [Value; 1] = serde_json::from_str(&format!("[{text}]")).ok()?;
+            Some((name.to_owned(), value))
         };
         let fields = texts.into_iter().map(parse).collect::<Option<_>>()?;
         Some((Fields(fields, line), ops))
