@@ -132,7 +132,7 @@ fn node_gets_only_calls_that_it_offers() {
 #[test]
 fn states_share_the_calls_that_they_offer() {
     // A parsed copy of the large call takes more than half a megabyte.
-    assert_checks("offers_much", "operations = 4", "--memory 200M", 0, &[]);
+    assert_checks("offers_much", "operations = 4", "--memory 160M", 0, &[]);
 }
 
 #[test]
