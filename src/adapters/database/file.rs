@@ -454,6 +454,8 @@ fn refused<K: Kind>(name: &str, error: redb::Error, kind: &K) -> Error {
         redb::Error::DatabaseAlreadyOpen | redb::Error::LockProtocolMismatch => {
             Error::InUse { file }
         }
+        // The first reads precede our own lock, and on Windows another process's lock makes them fail.
+        redb::Error::Io(source) if is_lock_violation(&source) => Error::InUse { file },
         redb::Error::UpgradeRequired(version) => unknown_version(name, version),
         redb::Error::Io(source)
             if source.kind() == ErrorKind::InvalidData || is_media_error(&source) =>
@@ -463,6 +465,11 @@ fn refused<K: Kind>(name: &str, error: redb::Error, kind: &K) -> Error {
         redb::Error::Io(source) => io_error(file, "read", source),
         other => damaged(name, other.to_string(), kind),
     }
+}
+
+fn is_lock_violation(error: &io::Error) -> bool {
+    const ERROR_LOCK_VIOLATION: i32 = 33;
+    cfg!(windows) && error.raw_os_error() == Some(ERROR_LOCK_VIOLATION)
 }
 
 /// Returns the error that refuses a file with another version of redb's format.

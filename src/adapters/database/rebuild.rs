@@ -4,11 +4,11 @@
 //! which the next start rebuilds again, or the new one.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
-use std::io;
+use std::fs;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use redb::{Durability, WriteTransaction};
+use redb::{Durability, StorageBackend, WriteTransaction};
 use tempfile::NamedTempFile;
 
 use super::file::{self, Kind, begin, folder_of, sync_folder};
@@ -16,6 +16,7 @@ use super::salvage::Salvage;
 use super::schema::{CLUSTER, Flaw, META, is_format};
 use crate::error::Error;
 use crate::integrity::{Event, evidence_path};
+use crate::private;
 
 /// Copies the intact records of one kind of store into its new, empty tables, and records what must be fetched again.
 /// It refuses the repair by returning [`Flaw::Record`] with the reason.
@@ -73,7 +74,7 @@ pub(crate) fn rebuild<K: Kind>(
             .map_or(Ok(()), Err)
     });
     let replaced = written.and_then(|()| {
-        let evidence = keep_evidence(path)?;
+        let evidence = keep_evidence(path, &old.backend())?;
         // On Windows, only the standard library's rename replaces a file that is still open.
         #[cfg(windows)]
         fs::rename(temporary.keep()?, path)?;
@@ -111,14 +112,27 @@ fn fill_from(old: &Salvage, new: &redb::Database, fill: &mut Fill<'_>) -> Result
 }
 
 /// Gives the damaged file a second name, or copies it where the file system has no hard links.
-fn keep_evidence(path: &Path) -> io::Result<PathBuf> {
+fn keep_evidence(path: &Path, damaged: &impl StorageBackend) -> io::Result<PathBuf> {
     let evidence = evidence_path(path);
     if fs::hard_link(path, &evidence).is_err() {
-        fs::copy(path, &evidence)?;
-        File::open(&evidence)?.sync_all()?;
+        copy(damaged, &evidence)?;
     }
     sync_folder(folder_of(path))?;
     Ok(evidence)
+}
+
+/// Makes a durable copy of a locked file. Windows lets only the handle with the lock read it, and syncs only a handle
+/// that can write.
+fn copy(from: &impl StorageBackend, to: &Path) -> io::Result<()> {
+    const BLOCK: usize = 1 << 20;
+    let mut copy = private::file().create_new(true).open(to)?;
+    let len = from.len()?;
+    for offset in (0..len).step_by(BLOCK) {
+        let mut block = vec![0; (len - offset).min(BLOCK as u64) as usize];
+        from.read(offset, &mut block)?;
+        copy.write_all(&block)?;
+    }
+    copy.sync_all()
 }
 
 fn not_rebuilt(name: &str, source: io::Error) -> Error {
@@ -126,5 +140,25 @@ fn not_rebuilt(name: &str, source: io::Error) -> Error {
         file: name.to_owned(),
         task: "rebuilt after damage",
         source,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use redb::backends::InMemoryBackend;
+
+    use super::*;
+
+    #[test]
+    fn copy_has_all_bytes_of_a_partial_last_block() -> io::Result<()> {
+        let bytes = b"damaged".repeat(200_000);
+        let damaged = InMemoryBackend::new();
+        damaged.set_len(bytes.len() as u64)?;
+        damaged.write(0, &bytes)?;
+        let folder = tempfile::tempdir()?;
+        let evidence = folder.path().join("evidence");
+        copy(&damaged, &evidence)?;
+        assert!(fs::read(evidence)? == bytes);
+        Ok(())
     }
 }
