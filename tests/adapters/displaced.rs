@@ -1,12 +1,14 @@
-//! Tests that no store acknowledges a write after it was removed, moved or replaced.
+//! Tests that no store acknowledges a write after it was removed, moved, replaced or overwritten.
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fmt::Display;
-use std::fs;
-use std::os::unix::fs::symlink;
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
+use std::time::SystemTime;
 
+use common::damage::contents;
 use concord_adapters::catalog::MvccStore;
 use concord_adapters::causal::{DurableReplica, Folder};
 use concord_adapters::pullsync::ChunkStore;
@@ -25,6 +27,8 @@ enum Change {
     MoveParent,
     /// Moves the store, and leaves a symbolic link to it. A restart still finds it.
     Link,
+    /// Reads each file, links it, and changes its time and mode, as backup programs do.
+    Touch,
 }
 
 impl Change {
@@ -47,6 +51,15 @@ impl Change {
                 symlink(moved, store).unwrap();
                 return None;
             }
+            Self::Touch => {
+                for (number, (file, _)) in contents(store).iter().enumerate() {
+                    fs::hard_link(file, parent.join(number.to_string())).unwrap();
+                    fs::set_permissions(file, Permissions::from_mode(0o640)).unwrap();
+                    let opened = File::open(file).unwrap();
+                    opened.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+                }
+                return None;
+            }
         }
         Some("the store was removed or moved")
     }
@@ -57,20 +70,20 @@ fn copy(from: &Path, to: &Path) {
         fs::copy(from, to).unwrap();
         return;
     }
-    fs::create_dir(to).unwrap();
+    fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let name = entry.unwrap().file_name();
         copy(&from.join(&name), &to.join(name));
     }
 }
 
-/// Applies each change to a new and to a reopened store, between the writes with the numbers 1 and 2.
+/// Applies each change to a new and to a reopened store, between the writes with the numbers 2 and 3. Then tries a backup.
 fn assert_notices_changes<S, T, E: Display>(
     open: impl Fn(&Path) -> S,
     write: impl Fn(&mut S, u8) -> Result<T, E>,
 ) {
     use Change::*;
-    for change in [Remove, Move, Replace, MoveParent, Link] {
+    for change in [Remove, Move, Replace, MoveParent, Link, Touch] {
         for is_reopened in [false, true] {
             let home = tempfile::tempdir().unwrap();
             fs::create_dir(home.path().join("data")).unwrap();
@@ -80,9 +93,9 @@ fn assert_notices_changes<S, T, E: Display>(
             }
             let mut store = open(&path);
             let mut error_of = |number| write(&mut store, number).err().map(|it| it.to_string());
-            assert_eq!(error_of(1), None);
+            assert_eq!(error_of(2), None);
             let cause = change.apply(&path);
-            let error = error_of(2);
+            let error = error_of(3);
             match cause {
                 Some(cause) => assert!(
                     error.as_ref().is_some_and(|error| error.contains(cause)),
@@ -91,6 +104,35 @@ fn assert_notices_changes<S, T, E: Display>(
                 None => assert_eq!(error, None),
             }
         }
+    }
+    assert_notices_a_backup(open, write);
+}
+
+/// Copies a backup over an open store, which must then refuse a write and leave the backup's bytes as they are.
+fn assert_notices_a_backup<S, T, E: Display>(
+    open: impl Fn(&Path) -> S,
+    write: impl Fn(&mut S, u8) -> Result<T, E>,
+) {
+    for is_snapshot in [false, true] {
+        let home = tempfile::tempdir().unwrap();
+        let [path, backup] = ["store", "backup"].map(|name| home.path().join(name));
+        let mut store = open(&path);
+        assert!(write(&mut store, 1).is_ok());
+        // A snapshot differs least from the open store: only by one record of its log or journal.
+        if is_snapshot {
+            copy(&path, &backup);
+        } else {
+            drop(store);
+            copy(&path, &backup);
+            store = open(&path);
+        }
+        assert!(write(&mut store, 2).is_ok());
+        copy(&backup, &path);
+        let restored = contents(&path);
+        let error = write(&mut store, 3).err().unwrap().to_string();
+        assert!(error.contains("the store was overwritten"), "{error}");
+        drop(store);
+        assert!(contents(&path) == restored);
     }
 }
 
@@ -119,7 +161,7 @@ fn chunk_store_refuses_a_new_and_a_repeated_upload() {
         assert_notices_changes(
             |path| ChunkStore::open(path, Address([1; 32]), CACHE).unwrap(),
             |store, number| {
-                let payload = if is_repeated { 1 } else { number };
+                let payload = if is_repeated { number.min(2) } else { number };
                 let (address, data) = chunk::new(&[payload]).unwrap();
                 let chunk = Chunk {
                     address,
@@ -150,6 +192,29 @@ fn causal_replica_refuses_a_submit() {
     assert_notices_changes(open_replica, |replica, number| {
         replica.submit(&create(number)).map(Result::unwrap)
     });
+}
+
+#[test]
+fn closing_changes_no_backup_that_was_copied_over_the_store() {
+    let home = tempfile::tempdir().unwrap();
+    let [live, backup] = ["live", "backup"].map(|name| home.path().join(name));
+    fs::create_dir(&live).unwrap();
+    let open = || {
+        let counter = live.join("counter");
+        let counter = SharedCounter::open(counter, "a", Offline, Durability::OnDemand).unwrap();
+        counter.writer().increment("k").unwrap();
+        counter.commit().unwrap();
+        (counter, open_replica(&live.join("causal")))
+    };
+    drop(open());
+    copy(&live, &backup);
+    let (counter, mut replica) = open();
+    replica.submit(&create(1)).unwrap().unwrap();
+    copy(&backup, &live);
+    let restored = contents(&live);
+    drop(counter);
+    assert!(replica.close().is_err());
+    assert!(contents(&live) == restored);
 }
 
 #[test]

@@ -16,7 +16,9 @@ use common::served::{Node, until};
 use concord::history::Outcome::{Info, Ok as Acknowledged};
 use tempfile::TempDir;
 
-use crate::launch::{Launch, Remedy, asks_to_accept_loss, count_reports, is_refusal};
+use crate::launch::{
+    Launch, Remedy, asks_to_accept_loss, count_reports, is_overwritten, is_refusal,
+};
 use crate::oracle::{Oracle, View, WriteId, check_error_exit};
 use crate::schedule::{CLONE, Fault, HOSTS, MEMBERS, Step};
 use crate::systems::{System, is_unavailable};
@@ -380,7 +382,8 @@ impl<S: System> Cluster<S> {
             let stderr = process.node.complaints();
             check_error_exit(status, &stderr).map_err(blame(host))?;
             // The last commit may read damaged bytes.
-            if !self.hosts[host].store.was_damaged || count_reports(&stderr) == 0 {
+            let has_noticed = count_reports(&stderr) > 0 || is_overwritten(&stderr);
+            if !self.hosts[host].store.was_damaged || !has_noticed {
                 self.check_may_refuse(host)?;
             }
         }
@@ -463,6 +466,9 @@ impl<S: System> Cluster<S> {
     /// Restarts a process that failed without provocation, as a supervisor would, unless it failed at its last start too.
     fn handle_exit(&mut self, host: usize) -> Outcome {
         let stderr = self.reap(host)?;
+        if self.hosts[host].store.was_damaged && is_overwritten(&stderr) {
+            return self.start(host);
+        }
         if self.hosts[host].store.was_damaged && is_refusal(&stderr) {
             return self.handle_refusal(host);
         }

@@ -137,6 +137,12 @@ pub(crate) fn lacks_peer(stderr: &str) -> bool {
     last_error(stderr).contains("no peer is reachable")
 }
 
+/// Returns whether a node exited because the first bytes of its open store had changed. It cannot tell such damage from a
+/// backup that is copied over the store.
+pub(crate) fn is_overwritten(stderr: &str) -> bool {
+    last_error(stderr).contains("the store was overwritten")
+}
+
 /// Returns the number of lines that report damage or a discarded write.
 pub(crate) fn count_reports(stderr: &str) -> usize {
     let is_report = |line: &&str| line.contains("damaged") || line.contains("discarded");

@@ -5,14 +5,16 @@ use std::collections::btree_map::Entry;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use concord_causal::process::{Directory, copy_in_place, layout};
+use redb::backends::FileBackend;
 
 use super::error::StoreError;
 use crate::database::file::{create_folder, sync_folder};
 use crate::file_lock::{LockedFile, TryLock};
 use crate::integrity::evidence_path;
-use crate::opened_path::OpenedPath;
+use crate::opened_path::{OpenedFile, OpenedPath};
 use crate::private;
 
 /// The name of the lock file that marks the directory as in use.
@@ -20,14 +22,16 @@ const LOCK: &str = "lock";
 
 /// A directory on the file system, locked for exclusive use.
 ///
-/// On Unix, a sync fails if its file or the directory has been removed, moved or replaced.
+/// A sync fails if the checkpoint or the journal has been overwritten or removed, or on Unix moved or replaced.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
     /// `None` if the directory is only read.
     directory: Option<OpenedPath>,
     /// The files that are open for writing.
-    open: BTreeMap<String, (File, OpenedPath)>,
+    open: BTreeMap<String, File>,
+    /// The files of the node's state that were read or put in place, and that a restart must find as we have left them.
+    watched: BTreeMap<String, OpenedFile>,
     _lock: Option<LockedFile>,
 }
 
@@ -54,6 +58,7 @@ impl Folder {
             directory: Some(OpenedPath::new(&path, &directory)),
             path,
             open: BTreeMap::new(),
+            watched: BTreeMap::new(),
             _lock: Some(lock),
         })
     }
@@ -75,6 +80,7 @@ impl Folder {
             path: path.to_owned(),
             directory: None,
             open: BTreeMap::new(),
+            watched: BTreeMap::new(),
             _lock: lock,
         })
     }
@@ -85,29 +91,53 @@ impl Folder {
     }
 
     fn write(&mut self, name: &str, position: SeekFrom, bytes: &[u8]) -> io::Result<()> {
-        let (file, _) = self.file(name)?;
-        file.seek(position)?;
-        file.write_all(bytes)
+        // A backup of another generation overwrites the checkpoint, but not our journal.
+        let mut others = self.watched.iter().filter(|(other, _)| *other != name);
+        others.try_for_each(|(_, watched)| watched.check_content())?;
+        let offset = self.file(name)?.seek(position)?;
+        let write = || (&self.open[name]).write_all(bytes);
+        match self.watched.get(name) {
+            Some(watched) => watched.write(offset, bytes, write),
+            None => write(),
+        }
     }
 
-    fn file(&mut self, name: &str) -> io::Result<&mut (File, OpenedPath)> {
+    fn file(&mut self, name: &str) -> io::Result<&mut File> {
         if !self.open.contains_key(name) {
-            self.check_directory()?;
+            self.check()?;
         }
         match self.open.entry(name.to_owned()) {
             Entry::Occupied(entry) => Ok(entry.into_mut()),
             Entry::Vacant(entry) => {
-                let path = self.path.join(name);
-                let file = File::options().write(true).open(&path)?;
-                let opened = OpenedPath::new(&path, &file.metadata()?);
-                Ok(entry.insert((file, opened)))
+                let file = File::options().write(true).open(self.path.join(name))?;
+                Ok(entry.insert(file))
             }
         }
     }
 
-    /// Fails if another directory is at the path, so that its files are neither opened nor overwritten.
-    fn check_directory(&self) -> io::Result<()> {
-        self.directory.as_ref().map_or(Ok(()), OpenedPath::check)
+    /// Begins to watch a file, unless a restart could do without it.
+    fn watch(&mut self, name: &str) -> io::Result<()> {
+        let is_needed = layout::is_data(name) && name != layout::CLOCK;
+        if is_needed && !self.watched.contains_key(name) {
+            let path = self.path.join(name);
+            let file = File::open(&path)?;
+            let opened = file.metadata()?;
+            let watched = OpenedFile::new(&path, &opened, Arc::new(FileBackend::new(file)))?;
+            self.watched.insert(name.to_owned(), watched);
+        }
+        Ok(())
+    }
+
+    /// Closes a file that is about to lose its name. Windows may refuse to replace an open one.
+    fn close(&mut self, name: &str) {
+        self.open.remove(name);
+        self.watched.remove(name);
+    }
+
+    /// Fails if other files have taken the place of ours. Call it before a name changes, so that they stay as they are.
+    fn check(&self) -> io::Result<()> {
+        self.directory.iter().try_for_each(OpenedPath::check)?;
+        self.watched.values().try_for_each(OpenedFile::check)
     }
 }
 
@@ -133,7 +163,8 @@ impl Directory for Folder {
     }
 
     fn read(&mut self, file: &str) -> io::Result<Option<Vec<u8>>> {
-        match fs::read(self.path.join(file)) {
+        let watched = self.watch(file);
+        match watched.and_then(|()| fs::read(self.path.join(file))) {
             Ok(content) => Ok(Some(content)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
@@ -141,8 +172,8 @@ impl Directory for Folder {
     }
 
     fn create(&mut self, file: &str, content: &[u8]) -> io::Result<()> {
-        self.check_directory()?;
-        self.open.remove(file);
+        self.check()?;
+        self.close(file);
         let path = self.path.join(file);
         // A leftover would keep its mode, and a link would lead to another file.
         if path.symlink_metadata().is_ok() {
@@ -160,25 +191,33 @@ impl Directory for Folder {
         self.write(file, SeekFrom::Start(offset), bytes)
     }
 
+    fn replace_start(&mut self, file: &str, bytes: &[u8]) -> io::Result<()> {
+        self.write(file, SeekFrom::Start(0), bytes)
+    }
+
     fn cut(&mut self, file: &str, len: u64) -> io::Result<()> {
-        let (file, _) = self.file(file)?;
-        file.set_len(len)
+        self.check()?;
+        self.watched.remove(file);
+        self.file(file)?.set_len(len)?;
+        self.watch(file)
     }
 
     fn sync(&mut self, file: &str) -> io::Result<()> {
-        let (file, path) = self.file(file)?;
-        file.sync_data()?;
-        path.check()
+        self.file(file)?.sync_data()?;
+        self.check()
     }
 
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
-        self.open.remove(from);
-        self.open.remove(to);
-        fs::rename(self.path.join(from), self.path.join(to))
+        self.check()?;
+        self.close(from);
+        self.close(to);
+        fs::rename(self.path.join(from), self.path.join(to))?;
+        self.watch(to)
     }
 
     fn remove(&mut self, file: &str) -> io::Result<()> {
-        self.open.remove(file);
+        self.check()?;
+        self.close(file);
         fs::remove_file(self.path.join(file))
     }
 
@@ -196,7 +235,7 @@ impl Directory for Folder {
             let from = self.path.join(name);
             let to = evidence.join(name);
             match fs::copy(&from, &to) {
-                Ok(_) => File::options().append(true).open(&to)?.sync_all()?,
+                Ok(_) => File::options().write(true).open(&to)?.sync_all()?,
                 // A link keeps a file with unreadable sectors, and needs no space.
                 Err(_) => {
                     fs::remove_file(&to).unwrap_or_default();

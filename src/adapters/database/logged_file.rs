@@ -16,7 +16,7 @@ use redb::{BackendError, StorageBackend};
 use super::deferred::{Failure, forward_locks};
 use super::pages::PAGE_SIZE;
 use crate::integrity::is_media_error;
-use crate::opened_path::OpenedPath;
+use crate::opened_path::OpenedFile;
 use crate::threads::locked;
 
 /// The size of the database's writes after which they are synced, if the log is in use. A durable append would
@@ -29,11 +29,11 @@ pub(crate) struct LoggedFile(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    storage: Box<dyn StorageBackend>,
+    storage: Arc<dyn StorageBackend>,
     /// The file behind `storage`, for the system calls that redb's trait lacks.
     file: Option<File>,
-    /// The path that a restart would open. A new file has none until it is renamed into place.
-    path: OnceLock<OpenedPath>,
+    /// The file at the path that a restart would open. A new file has no path until it is renamed into place.
+    opened: OnceLock<OpenedFile>,
     wal: Mutex<Option<Wal>>,
     /// The first failed change of the log, after which its state may differ from the file.
     failure: Failure,
@@ -61,7 +61,24 @@ impl Inner {
     }
 
     fn check_path(&self) -> io::Result<()> {
-        self.path.get().map_or(Ok(()), OpenedPath::check)
+        self.opened.get().map_or(Ok(()), OpenedFile::check)
+    }
+
+    fn check_content(&self) -> io::Result<()> {
+        self.opened.get().map_or(Ok(()), OpenedFile::check_content)
+    }
+
+    fn write_storage(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        let write = || Ok(self.storage.write(offset, data)?);
+        match self.opened.get() {
+            Some(opened) => opened.write(offset, data, write),
+            None => write(),
+        }
+    }
+
+    fn resize_storage(&self, len: u64) -> io::Result<()> {
+        self.check_content()?;
+        Ok(self.storage.set_len(len)?)
     }
 }
 
@@ -81,9 +98,9 @@ impl LoggedFile {
     /// Wraps a storage, and finds the log that a crash left in it, if any.
     pub(super) fn open(storage: Box<dyn StorageBackend>, file: Option<File>) -> io::Result<Self> {
         let mut inner = Inner {
-            storage,
+            storage: storage.into(),
             file: file.map(reopened),
-            path: OnceLock::new(),
+            opened: OnceLock::new(),
             syncing: Mutex::default(),
             writing_durably: Mutex::default(),
             unsynced_bytes: AtomicUsize::new(0),
@@ -100,16 +117,16 @@ impl LoggedFile {
         Ok(Wal::open(&&*self.0, Config::STORE)? != *locked(&self.0.wal))
     }
 
-    /// Makes every later append and sync fail unless `path` still leads to this file.
+    /// Makes every later append and sync fail unless `path` still leads to this file, and nobody has overwritten it.
     pub(super) fn set_path(&self, path: &Path) -> io::Result<()> {
         if let Some(file) = &self.0.file {
-            let opened = file.metadata()?;
-            self.0.path.get_or_init(|| OpenedPath::new(path, &opened));
+            let opened = OpenedFile::new(path, &file.metadata()?, Arc::clone(&self.0.storage))?;
+            self.0.opened.get_or_init(|| opened);
         }
         Ok(())
     }
 
-    /// Fails if the file has been removed, moved or replaced.
+    /// Fails if the file has been removed, moved, replaced or overwritten.
     pub(crate) fn check_path(&self) -> io::Result<()> {
         self.0.check_path()
     }
@@ -230,7 +247,7 @@ impl wal::File for &Inner {
         if self.file.is_none() && end > self.size()? {
             self.set_size(end)?;
         }
-        Ok(self.storage.write(offset, data)?)
+        self.write_storage(offset, data)
     }
 
     fn write_durably(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
@@ -241,6 +258,13 @@ impl wal::File for &Inner {
         if let Some(file) = &self.file {
             use rustix::io::{Errno, ReadWriteFlags, pwritev2};
 
+            use crate::opened_path::HEAD_SIZE;
+
+            if offset < HEAD_SIZE as u64 {
+                // Such a write blocks all others, so it must not wait for the disk. The one below changes no byte.
+                self.write_storage(offset, data)?;
+            }
+            self.check_content()?;
             match pwritev2(
                 file,
                 &[io::IoSlice::new(data)],
@@ -271,7 +295,9 @@ impl wal::File for &Inner {
             let mode = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
             let mut offsets = range.clone().step_by(HOLE_BYTES as usize);
             let punched = offsets.try_for_each(|offset| {
-                fallocate(file, mode, offset, HOLE_BYTES.min(range.end - offset))
+                self.check_content()?;
+                let len = HOLE_BYTES.min(range.end - offset);
+                fallocate(file, mode, offset, len).map_err(io::Error::from)
             });
             if punched.is_ok() {
                 return Ok(());
@@ -284,7 +310,7 @@ impl wal::File for &Inner {
     }
 
     fn set_size(&mut self, size: u64) -> io::Result<()> {
-        Ok(self.storage.set_len(size)?)
+        self.resize_storage(size)
     }
 
     fn sync(&mut self) -> io::Result<()> {
@@ -306,7 +332,7 @@ impl StorageBackend for LoggedFile {
     fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let resize = self.change(|wal, file| match wal {
             Some(wal) => wal.begin_resize(file, len).map(Some),
-            None => Ok(file.storage.set_len(len).map(|()| None)?),
+            None => file.resize_storage(len).map(|()| None),
         })?;
         let Some(mut resize) = resize else {
             return Ok(());
@@ -325,7 +351,7 @@ impl StorageBackend for LoggedFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        self.0.storage.write(offset, data)?;
+        self.0.write_storage(offset, data)?;
         let unsynced_bytes = self.0.unsynced_bytes.fetch_add(data.len(), Relaxed);
         if unsynced_bytes >= BYTES_PER_SYNC && self.0.has_appended.swap(false, Relaxed) {
             self.0.sync_storage()?;

@@ -43,7 +43,7 @@ pub(crate) const CACHE_BYTES: usize = 32 << 20;
 ///
 /// Each write is a separate transaction that redb keeps in memory, until [`Backend::sync`] makes them all durable.
 /// After a failed write or sync, all calls fail until the file is reopened, since redb's state may differ from the
-/// file. On Unix, a sync also fails if the file has been removed, moved or replaced.
+/// file. A sync also fails if the file has been overwritten or removed, or on Unix moved or replaced.
 #[derive(Debug)]
 pub struct Database<S: Schema> {
     /// Name of the file, for errors.

@@ -25,7 +25,7 @@ impl Uncached {
         }
     }
 
-    /// Fails if the file has been removed, moved or replaced.
+    /// Fails if the file has been removed, moved, replaced or overwritten.
     pub(crate) fn check_path(&self) -> io::Result<()> {
         self.file.check_path()
     }
@@ -35,7 +35,6 @@ impl Uncached {
     /// Fails unless the file is still at its path, and every page from the header to the record is intact.
     /// The monitor reports a damaged one.
     pub(crate) fn get(&self, table: &str, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        self.check_path()?;
         let mut header = Header([0; HEADER_SIZE]);
         self.read(0, &mut header.0)?;
         let commit = header.commit(header.primary_slot());
@@ -44,6 +43,8 @@ impl Uncached {
             // The monitor has no checksum of the header.
             return Err(self.monitor.report(0..HEADER_SIZE as u64, "invalid header"));
         };
+        // This comes second, because it would take a damaged header for that of another store.
+        self.check_path()?;
         let tables = Tree::of_tables(commit.tables);
         let Some(definition) = self.find(tables, table.as_bytes())? else {
             return Ok(None);

@@ -12,6 +12,7 @@ use concord_adapters::causal::Directory;
 pub(crate) enum Operation {
     Create(String, Vec<u8>),
     Append(String, Vec<u8>),
+    ReplaceStart(String, Vec<u8>),
     Cut(String, u64),
     Sync(String),
     Rename(String, String),
@@ -180,6 +181,10 @@ impl Content {
                 self.append(name, bytes)
             }
             Operation::Append(name, bytes) => self.append(name, bytes),
+            Operation::ReplaceStart(name, bytes) => {
+                self.file(name)?.bytes[..bytes.len()].copy_from_slice(bytes);
+                Ok(())
+            }
             Operation::Cut(name, len) => {
                 let len = usize::try_from(*len).expect("files in memory are small");
                 self.file(name)?.bytes.truncate(len);
@@ -271,6 +276,10 @@ impl Directory for Sim {
 
     fn append(&mut self, file: &str, bytes: &[u8]) -> io::Result<()> {
         self.one(Operation::Append(file.to_owned(), bytes.to_vec()))
+    }
+
+    fn replace_start(&mut self, file: &str, bytes: &[u8]) -> io::Result<()> {
+        self.one(Operation::ReplaceStart(file.to_owned(), bytes.to_vec()))
     }
 
     fn cut(&mut self, file: &str, len: u64) -> io::Result<()> {

@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::pair::{Original, PEER, Pair, VICTIM, poll};
 use crate::Outcome;
-use crate::launch::{Remedy, binary, count_reports, lacks_peer};
+use crate::launch::{Remedy, binary, count_reports, is_overwritten, lacks_peer};
 use crate::oracle::{View, check_error_exit};
 use crate::systems::{Failure, Local, System};
 
@@ -248,7 +248,7 @@ impl<S: System> Case<S> {
         // The last commit may read damaged bytes.
         let stderr = node.complaints();
         check_error_exit(status, &stderr)?;
-        if count_reports(&stderr) == reports {
+        if count_reports(&stderr) == reports && !is_overwritten(&stderr) {
             return Err("the shutdown failed without a report of damage".to_owned());
         }
         self.remarks.insert("found by a shutdown");
@@ -261,6 +261,10 @@ impl<S: System> Case<S> {
         let status = node.wait();
         let stderr = node.complaints();
         check_error_exit(status, &stderr)?;
+        if is_overwritten(&stderr) {
+            self.remarks.insert("taken for a copy over the store");
+            return self.start_damaged();
+        }
         let launch = self.pair.launch(VICTIM, false);
         let remedy =
             launch.check_refusal::<S>(self.pair.folder(), self.pair.stderr_path(VICTIM))?;

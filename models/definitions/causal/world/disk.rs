@@ -445,11 +445,32 @@ impl Directory for Disk {
         Ok(())
     }
 
+    /// The bytes are durable at once, because a journal's mark can do harm only by reaching the disk too early. The write
+    /// never fails, because [`Fault::AfterAppend`] already leaves an entry without its mark.
+    fn replace_start(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        let file = self.file_mut(name)?;
+        let replaced = |old: &[u8]| Bytes::from([bytes, &old[bytes.len()..]].concat());
+        let is_synced = file.durable == file.bytes;
+        file.bytes = replaced(&file.bytes);
+        file.durable = if is_synced {
+            file.bytes.clone()
+        } else {
+            replaced(&file.durable)
+        };
+        if let Some(journal) = &mut file.journal {
+            Arc::make_mut(journal).rewrite(file.bytes.clone());
+        }
+        Ok(())
+    }
+
     fn sync(&mut self, name: &str) -> io::Result<()> {
         let result = self.operate();
         let file = self.file_mut(name)?;
         file.is_forgotten |= result.is_err();
         file.sync();
+        if let Some(journal) = file.journal.as_mut().filter(|_| !file.is_forgotten) {
+            Arc::make_mut(journal).expect_mark();
+        }
         result
     }
 

@@ -219,6 +219,16 @@ impl Journal {
         self.synced = self.end();
     }
 
+    /// Records that a process has synced the journal. While its label is intact, no loss of these bytes may pass for torn.
+    pub(super) fn expect_mark(&mut self) {
+        self.entries[0].synced = self.synced;
+    }
+
+    /// Records that bytes of the file have changed, but not its entries.
+    pub(super) fn rewrite(&mut self, file: Bytes) {
+        self.written = file;
+    }
+
     /// Tears the unsynced entry that has `age` later ones.
     pub(super) fn tear(&mut self, age: usize, tear: Tear) {
         let Entry { bytes, body, .. } = &self.entries[self.len() - 1 - age];

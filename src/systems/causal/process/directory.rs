@@ -51,6 +51,12 @@ pub trait Directory {
         self.append(file, bytes)
     }
 
+    /// Overwrites the first bytes of an existing file, which lie within one sector.
+    ///
+    /// # Errors
+    /// If the file system fails. The file then begins with either the old or the new bytes.
+    fn replace_start(&mut self, file: &str, bytes: &[u8]) -> io::Result<()>;
+
     /// Makes the content of a file durable, but not its name.
     ///
     /// # Errors

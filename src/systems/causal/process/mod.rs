@@ -125,6 +125,8 @@ pub struct Process<D> {
     pub transfers: Transfers,
     writer: Writer<D>,
     header: Header,
+    /// The body of the journal's first entry.
+    label: Bytes,
     source: Source,
     /// Whether the start must replace the files.
     needs_checkpoint: bool,
@@ -154,6 +156,7 @@ impl<D: Directory> Process<D> {
             transfers: Transfers::default(),
             writer: Writer::new(directory),
             header: found.header,
+            label: found.label,
             source: found.source,
             needs_checkpoint: !found.is_clean,
             torn: found.torn.into_iter().map(|tail| tail.bytes).collect(),
@@ -334,11 +337,12 @@ impl<D: Directory> Process<D> {
         };
         let label = checkpoint::encode_label(id, &header, settings);
         let entry = journal::seal(id, 0, 0, &label);
-        let content = checkpoint::encode_store(label, store, settings);
+        let content = checkpoint::encode_store(label.clone(), store, settings);
         let bytes = entry.len() as u64 - 1;
         let announced = environment.before_checkpoint(Position { generation, bytes });
         announced.inspect_err(|_| self.writer.stop())?;
         (self.writer).checkpoint(generation, &entry, &content, &settings.group, store.clock())?;
+        self.label = label.into();
         self.header = header;
         self.label_bytes = bytes;
         self.journal_bytes = bytes;
@@ -391,6 +395,10 @@ impl<D: Directory> Process<D> {
         if commit.needs_sync {
             self.writer.sync(&name, start.bytes)?;
             self.synced_bytes = self.journal_bytes;
+            // The mark follows the sync, so that it never counts bytes that a power failure can lose.
+            let mark = journal::mark(id, bytes, &self.label);
+            let write = |directory: &mut D| directory.replace_start(&name, &mark);
+            self.writer.run(&name, "written", 0, write)?;
         }
         Ok(())
     }

@@ -53,6 +53,8 @@ pub struct Recovered {
     /// Whether the damage may have destroyed messages.
     pub has_loss: bool,
     pub torn: Vec<TornTail>,
+    /// The label of the last journal that was read.
+    pub(super) label: Bytes,
     pub(super) settings: Arc<Settings>,
     pub(super) parameters: Parameters,
 }
@@ -143,6 +145,7 @@ impl<'a, D: Directory> Recovery<'a, D> {
                 damages: Vec::new(),
                 has_loss: false,
                 torn: Vec::new(),
+                label: Bytes::new(),
                 settings: Arc::clone(settings),
                 parameters,
             },
@@ -298,6 +301,8 @@ impl<'a, D: Directory> Recovery<'a, D> {
             }
         }
         let format = format.unwrap_or_else(|| Format::detect(&bytes));
+        let label = format.body(&bytes, 0).unwrap_or_default();
+        self.found.label = Bytes::copy_from_slice(&bytes[label]);
         let contents = format.replay(&bytes, &mut self.found.store, settings);
         self.found.records += contents.bodies.len() as u64;
         for gap in &contents.gaps {

@@ -14,6 +14,10 @@
 //! for Consensus-Based Storage" (FAST 2018), a later entry proves that invalid bytes were durable, and so are damaged
 //! rather than torn.
 //!
+//! No later entry survives a cut. So after each sync, the header of the first entry is written again with the new synced
+//! length. This *mark* is not synced itself: it is exact after a kill, and may be too low after a power failure, but never
+//! too high. It lies within one sector, which a disk writes whole or not at all.
+//!
 //! A journal ends with the byte [`END`], which each append overwrites. Without it, a journal that was cut between two
 //! entries would equal an earlier state of itself.
 //!
@@ -90,6 +94,13 @@ pub fn seal(id: u64, offset: u64, synced: u64, body: &[u8]) -> Vec<u8> {
     entry.extend(header_checksum(offset, &entry).to_be_bytes());
     entry.extend(body);
     entry.push(END);
+    entry
+}
+
+/// Returns the new first bytes of the journal `id` with this `label`, which record that `synced` bytes are durable.
+pub(crate) fn mark(id: u64, synced: u64, label: &[u8]) -> Vec<u8> {
+    let mut entry = seal(id, 0, synced, label);
+    entry.truncate(HEADER);
     entry
 }
 
@@ -216,7 +227,7 @@ impl Format {
                 continue;
             }
             let is_complete = if has_label {
-                offset > 0 && journal[offset..] == [END]
+                offset >= synced && journal[offset..] == [END]
             } else {
                 offset == journal.len()
             };

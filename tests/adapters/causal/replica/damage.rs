@@ -162,15 +162,21 @@ fn damaged_sectors_never_lose_a_message_silently() {
 }
 
 #[test]
-fn journal_cut_at_any_length_is_reported() {
+fn journal_that_lacks_an_acknowledged_byte_is_damaged() {
     let (directory, _) = killed(3);
-    for len in 0..directory.content("journal.2").unwrap().len() {
-        let cut = changed(&directory, "journal.2", |file| file.truncate(len));
-        let (_, events) = open(&cut, OnDamage::Repair, None);
-        assert!(
-            events.contains("damaged") || events.contains("discarded"),
-            "{len} bytes"
-        );
+    // The last byte is the end mark.
+    for len in 0..directory.content("journal.2").unwrap().len() - 1 {
+        // With an end mark, the journal looks as if later appends had never reached the disk.
+        for end in [None, Some(END)] {
+            let cut = changed(&directory, "journal.2", |file| {
+                file.truncate(len);
+                file.extend(end);
+            });
+            assert!(
+                matches!(refusing(&cut), Err(StoreError::Damaged { .. })),
+                "{len} bytes, then {end:?}"
+            );
+        }
     }
 }
 
@@ -201,7 +207,8 @@ fn missing_emptied_or_outdated_files_are_damage() {
 
 #[test]
 fn torn_tail_is_reported_and_kept() {
-    let (current, _) = killed(2);
+    // The power failure undoes the mark, so the last entry looks as if its sync had not ended.
+    let current = killed(2).0.after(Loss::Power);
     for directory in [downgraded(&current), current] {
         let torn = changed(&directory, "journal.2", |file| {
             file.truncate(file.len() - 5)
@@ -240,7 +247,7 @@ fn hole_in_unsynced_entries_is_not_damage() {
     }
     node.submit(&create("N")).unwrap().unwrap();
     let hole = |directory: &Sim| {
-        changed(directory, "journal.2", |file| {
+        changed(&directory.after(Loss::Power), "journal.2", |file| {
             file[synced - 1] = END;
             file[synced..512].fill(0);
         })
