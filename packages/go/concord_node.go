@@ -314,7 +314,7 @@ func (n *Node[D, V]) Choose(count int) int {
 }
 
 // FreshID returns an id that no node draws twice, even after a data loss. It replaces a random UUID.
-// A search covers one order of the ids, in which a later one may be smaller. Each walk has a random order.
+// A check covers two orders of the ids, so a later one may be smaller. Each walk has a random order.
 func (n *Node[D, V]) FreshID() string {
 	if !n.isHandling {
 		panic("only a handler that concord runs can draw a fresh id")

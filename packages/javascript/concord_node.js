@@ -240,7 +240,7 @@ class Node {
 
   /**
    * Returns an id that no node draws twice, even after a data loss. It replaces `randomUUID`.
-   * A search covers one order of the ids, in which a later one may be smaller. Each walk has a random order.
+   * A check covers two orders of the ids, so a later one may be smaller. Each walk has a random order.
    * @returns {string}
    */
   freshId() {

@@ -187,7 +187,7 @@ class Node:
     def fresh_id(self) -> str:
         """Returns an id that no node draws twice, even after a data loss. It replaces `uuid4`.
 
-        A search covers one order of the ids, in which a later one may be smaller. Each walk has a
+        A check covers two orders of the ids, so a later one may be smaller. Each walk has a
         random order.
         """
         if not self._is_handling:
