@@ -1,5 +1,6 @@
 //! The catalog's multi-version store on an embedded database, and the thread that keeps a node's engine in sync.
 
+mod guard;
 mod record;
 mod store;
 mod watcher;

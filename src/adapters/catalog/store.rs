@@ -21,7 +21,7 @@ use redb::{
 };
 use smol_str::format_smolstr;
 
-use super::record;
+use super::{guard, record};
 use crate::database::file::{self, Kind, begin};
 use crate::database::monitor::Monitor;
 use crate::database::schema::Flaw;
@@ -49,6 +49,9 @@ const MIN_RETAINED_TS: &str = "min_retained_ts";
 /// Every write is durable when it returns. After a failed write or a read of damaged data, all calls fail until the file is reopened. A read or
 /// write of one key takes O(log n) in the total number of versions. A scan visits every version of the keys in its
 /// range, so compaction keeps it fast.
+///
+/// The store protects its catalog. It refuses raw writes of the catalog's keys, and timestamps that leave too few for
+/// later commits. A compaction ends at the last commit.
 #[derive(Clone)]
 pub struct MvccStore(Arc<Shared>);
 
@@ -187,7 +190,9 @@ impl MvccStore {
     fn write_alone(&self, key: &[u8], version: &Version) -> Result<(), StoreError> {
         self.write(
             |to| {
-                to.raise(LAST_COMMIT_TS, version.ts)?;
+                guard::check_timestamp(version.ts, to.number(LAST_COMMIT_TS)?)?;
+                guard::check_key(self, key, 0)?;
+                to.commit_at(version.ts)?;
                 Ok(to.insert(key, version)?)
             },
             |summary, ()| {
@@ -258,7 +263,7 @@ impl Store for MvccStore {
     }
 
     fn min_retained_ts(&self) -> Result<u64, StoreError> {
-        self.read(|from| Ok(from.number(MIN_RETAINED_TS)?))
+        self.read(|from| Ok(from.min_retained_ts()?))
     }
 
     fn table_info(
@@ -269,7 +274,7 @@ impl Store for MvccStore {
     ) -> Result<Option<TableInfo>, StoreError> {
         let mut summary = self.summary();
         self.read(|tables| {
-            rules::check_read(ts, tables.number(MIN_RETAINED_TS)?)?;
+            rules::check_read(ts, tables.min_retained_ts()?)?;
             if ts > tables.number(LAST_COMMIT_TS)? {
                 return Ok(None);
             }
@@ -299,7 +304,7 @@ impl Store for MvccStore {
         at: CommitAt,
     ) -> Result<u64, StoreError> {
         let written = self.write(
-            |to| to.apply(start_ts, at, |_| Ok(mutations)),
+            |to| to.apply(self, start_ts, at, |_| Ok(mutations)),
             |summary, written| written.note(summary),
         )?;
         Ok(written.commit_ts)
@@ -313,7 +318,7 @@ impl Store for MvccStore {
     ) -> Result<u64, StoreError> {
         let written = self.write(
             // There is no other writer, so `build` reads the state at the start of this transaction.
-            |to| to.apply(start_ts, at, |commit_ts| build(self, commit_ts)),
+            |to| to.apply(self, start_ts, at, |commit_ts| build(self, commit_ts)),
             |summary, written| written.note(summary),
         )?;
         Ok(written.commit_ts)
@@ -322,7 +327,7 @@ impl Store for MvccStore {
     fn compact(&mut self, min_ts: u64) -> Result<(), StoreError> {
         self.write(
             |to| {
-                to.raise(MIN_RETAINED_TS, min_ts)?;
+                to.retain_from(min_ts)?;
                 // There is no other writer, so this is the state at the start of the transaction.
                 let before = self.0.redb.begin_read().map_err(Flaw::from)?;
                 Ok(to.drop_shadowed(&ReadTables::new(&before)?, min_ts)?)
@@ -335,7 +340,7 @@ impl Store for MvccStore {
     }
 
     fn set_min_retained_ts(&mut self, ts: u64) -> Result<(), StoreError> {
-        self.write(|to| Ok(to.raise(MIN_RETAINED_TS, ts)?), |_, ()| {})
+        self.write(|to| Ok(to.retain_from(ts)?), |_, ()| {})
     }
 
     fn checkpoint(&mut self) -> Result<Checkpoint, StoreError> {
@@ -435,6 +440,13 @@ where
         Ok(self.numbers.get(name)?.map_or(0, |number| number.value()))
     }
 
+    /// Returns the oldest readable timestamp. Releases up to 0.2.0 may have stored one beyond the last commit, but have
+    /// kept the versions that are visible at that commit.
+    fn min_retained_ts(&self) -> Result<u64, Flaw> {
+        let stored = self.number(MIN_RETAINED_TS)?;
+        Ok(stored.min(self.number(LAST_COMMIT_TS)?))
+    }
+
     /// Returns the newest version of `key` at or below `ts`.
     fn newest(&self, key: &[u8], ts: u64) -> Result<Option<Entry<'_>>, Flaw> {
         Ok(self
@@ -450,7 +462,7 @@ where
     }
 
     fn visible(&self, key: &[u8], ts: u64) -> Result<Option<Bytes>, AbortReason> {
-        rules::check_read(ts, self.number(MIN_RETAINED_TS)?)?;
+        rules::check_read(ts, self.min_retained_ts()?)?;
         match self.newest(key, ts)? {
             Some(entry) => Ok(value_at(&entry, ts)?),
             None => Ok(None),
@@ -485,7 +497,7 @@ where
         limit: usize,
         ts: u64,
     ) -> Result<Vec<Pair>, AbortReason> {
-        rules::check_read(ts, self.number(MIN_RETAINED_TS)?)?;
+        rules::check_read(ts, self.min_retained_ts()?)?;
         if range.is_empty() {
             return Ok(Vec::new());
         }
@@ -518,9 +530,21 @@ impl<'t> WriteTables<'t> {
         })
     }
 
-    fn raise(&mut self, name: &str, to: u64) -> Result<(), Flaw> {
-        let number = self.number(name)?.max(to);
-        self.numbers.insert(name, number)?;
+    /// Raises the last commit timestamp to `ts`.
+    fn commit_at(&mut self, ts: u64) -> Result<(), Flaw> {
+        let last = self.number(LAST_COMMIT_TS)?;
+        if self.number(MIN_RETAINED_TS)? > last {
+            // Otherwise the oldest readable timestamp would rise with each commit.
+            self.numbers.insert(MIN_RETAINED_TS, last)?;
+        }
+        self.numbers.insert(LAST_COMMIT_TS, last.max(ts))?;
+        Ok(())
+    }
+
+    /// Raises the oldest readable timestamp to `ts`, but not beyond the last commit, at which the catalog is read.
+    fn retain_from(&mut self, ts: u64) -> Result<(), Flaw> {
+        let ts = ts.clamp(self.min_retained_ts()?, self.number(LAST_COMMIT_TS)?);
+        self.numbers.insert(MIN_RETAINED_TS, ts)?;
         Ok(())
     }
 
@@ -530,19 +554,22 @@ impl<'t> WriteTables<'t> {
         Ok(())
     }
 
-    /// Writes the batch that `build` returns for the commit timestamp.
+    /// Writes the batch that `build` returns for the commit timestamp. `before` reads the store without this transaction.
     fn apply<B: AsRef<[Mutation]>>(
         &mut self,
+        before: &MvccStore,
         start_ts: u64,
         at: CommitAt,
         build: impl FnOnce(u64) -> Result<B, StoreError>,
     ) -> Result<Batch<B>, AbortReason> {
         let last = self.number(LAST_COMMIT_TS)?;
         let commit_ts = at.choose(last)?;
+        guard::check_timestamp(commit_ts, last)?;
         let batch = build(commit_ts)?;
         let mutations = batch.as_ref();
         rules::check_conflicts::<AbortReason>(mutations, start_ts, |key| Ok(self.latest(key)?))?;
-        self.raise(LAST_COMMIT_TS, commit_ts)?;
+        guard::check_batch(before, mutations, commit_ts)?;
+        self.commit_at(commit_ts)?;
         for (index, mutation) in mutations.iter().enumerate() {
             let version = rules::version(index, mutation, commit_ts)?;
             self.insert(&mutation.key, &version)?;

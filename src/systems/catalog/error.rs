@@ -214,6 +214,18 @@ errors! {
     Composed1VersionGcd {
         version: u64,
     } => ("composed1_version_gcd", "version {version} is not remembered any more"),
+    /// A write other than a save or a split has a key of the catalog (spec 5.4).
+    ReservedKey {
+        /// The index of the mutation in the batch.
+        index: usize,
+    } => ("reserved_key", "mutation {index}: only saves and splits may write the keys that begin with !dist|"),
+    /// A write would leave too few timestamps for later ones (spec 5.4).
+    TimestampTooLarge {
+        /// The write's commit timestamp.
+        ts: u64,
+        /// The largest timestamp that the store accepts now.
+        largest: u64,
+    } => ("timestamp_too_large", "timestamp {ts} leaves too few for later commits, expected at most {largest}"),
     /// The store itself failed. Whether a write was carried out is unknown.
     Backend {
         /// The store's error message.

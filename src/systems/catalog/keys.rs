@@ -2,6 +2,9 @@
 
 use bytes::Bytes;
 
+/// The prefix of every key of the catalog.
+pub const PREFIX: &[u8] = b"!dist|";
+
 /// Key of the record of the catalog's version.
 pub const VERSION: &[u8] = b"!dist|meta|version";
 

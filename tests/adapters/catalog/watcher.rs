@@ -6,8 +6,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use concord_adapters::catalog::{MvccStore, Options, Watcher};
+use concord_catalog::codec::encode_number;
 use concord_catalog::durable::Syncing;
 use concord_catalog::shell::SharedEngine;
+use concord_catalog::store::{CommitAt, Mutation};
 use concord_catalog::{EngineOptions, Level, Route, SavePlan, Settings, Store, keys};
 
 const CACHE: usize = 1 << 20;
@@ -94,7 +96,12 @@ fn failed_sync_is_reported_and_retried() {
     let mut store = MvccStore::open(folder.path().join("catalog.redb"), CACHE).unwrap();
     save(&mut store, &settings, 0, 7);
     let sound = store.get_at(&keys::route(1), 1).unwrap();
-    store.put_at(keys::route(1), "?".into(), 2, 0).unwrap();
+    // The store takes this batch for a save.
+    let batch = [
+        Mutation::put(keys::route(1), "?".into()),
+        Mutation::put(keys::VERSION.into(), encode_number(2)),
+    ];
+    store.apply(&batch, 1, CommitAt::After(0)).unwrap();
     let engine = SharedEngine::new(settings, EngineOptions::default());
     let options = Options {
         interval: Duration::from_millis(1),
@@ -112,6 +119,6 @@ fn failed_sync_is_reported_and_retried() {
     }
     assert_eq!(engine.version(), 0);
     store.put_at(keys::route(1), sound, 3, 0).unwrap();
-    reaches(&engine, 1);
+    reaches(&engine, 2);
     drop(watcher);
 }

@@ -116,6 +116,9 @@ impl CommitAt {
 
 /// The contract of a multi-version store (spec 5). Every call is one atomic step. A failed call changed nothing, unless
 /// it fails with [`Error::Backend`], which any call on a persistent store may.
+///
+/// A store may protect its catalog, as the database does (spec 5.4). A write can then also fail with `ReservedKey` or
+/// `TimestampTooLarge`, and the oldest readable timestamp never exceeds the last commit timestamp.
 pub trait Store {
     /// A saved state that [`Store::rollback`] restores.
     type Checkpoint;

@@ -1,6 +1,7 @@
 //! Tests the store contract (spec 5) on the database.
 
 mod database;
+mod guard;
 mod sequences;
 mod threads;
 

@@ -135,7 +135,21 @@ impl<S: Subject> Compared<S> {
 
     fn call(&mut self, call: &Call) -> Result<(), TestCaseError> {
         let (store, history) = (self.subject.store(), &mut self.history);
+        let last = history.last_commit_ts();
+        let retained = |ts: u64| if S::IS_GUARDED { ts.min(last) } else { ts };
+        let is_refused = |ts: u64| S::IS_GUARDED && ts >= u64::MAX - 1;
+        let too_large = Err("timestamp_too_large");
         match call {
+            Call::Put(key, value, ts, expiry) if is_refused(*ts) => {
+                let done = store.put_at(key.clone(), value.clone(), *ts, *expiry);
+                same(code(done), too_large)
+            }
+            Call::Delete(key, ts) if is_refused(*ts) => {
+                same(code(store.delete_at(key.clone(), *ts)), too_large)
+            }
+            Call::Apply(batch, start, at @ CommitAt::Exactly(ts)) if is_refused(*ts) => {
+                same(code(store.apply(batch, *start, *at).map(drop)), too_large)
+            }
             Call::Get(key, ts) => same(code(store.get_at(key, *ts)), history.get(key, *ts)),
             Call::Exists(key, ts) => {
                 same(code(store.exists_at(key, *ts)), history.exists(key, *ts))
@@ -166,11 +180,11 @@ impl<S: Subject> Compared<S> {
                 same(code(store.apply(batch, *start, *at)), expected)
             }
             Call::Compact(ts) => {
-                history.compact(*ts);
+                history.compact(retained(*ts));
                 same(store.compact(*ts), Ok(()))
             }
             Call::Retain(ts) => {
-                history.set_min_retained_ts(*ts);
+                history.set_min_retained_ts(retained(*ts));
                 same(store.set_min_retained_ts(*ts), Ok(()))
             }
             Call::Checkpoint(name) => {

@@ -41,7 +41,6 @@ macro_rules! conformance {
             a_batch_may_commit_below_its_start_and_below_the_last_commit,
             a_batch_keeps_its_expiry,
             a_timestamp_is_chosen_after_the_last_commit,
-            commit_after_the_maximum_timestamp_fails,
             a_batch_may_be_built_for_its_timestamp,
             what_fails_while_a_batch_is_built_changes_nothing,
             compaction_keeps_the_newest_version_at_or_below_its_bound,
@@ -120,9 +119,15 @@ pub(super) fn a_version_that_expires_before_it_is_written_is_never_visible(store
     assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(5)));
 }
 
+/// Commits an empty batch at `ts`, and makes that the oldest readable timestamp.
+fn retain_from(store: &mut impl Store, ts: u64) {
+    exactly(store, &[], 0, ts).unwrap();
+    store.set_min_retained_ts(ts).unwrap();
+}
+
 pub(super) fn read_guard_rejects_compacted_timestamps(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
-    store.set_min_retained_ts(5).unwrap();
+    retain_from(store, 5);
     let refused = Error::ReadTsCompacted { ts: 4, retained: 5 };
     let range = KeyRange::ALL;
     assert_eq!(store.get_at(b"a", 4), Err(refused.clone()));
@@ -138,18 +143,11 @@ pub(super) fn read_guard_accepts_0_and_the_maximum_timestamp(store: &mut impl St
     store.set_min_retained_ts(u64::MAX).unwrap();
     assert_eq!(all(store, 0).unwrap(), ["a=x"]);
     assert_eq!(all(store, u64::MAX).unwrap(), ["a=x", "b=y"]);
-    let before_last = u64::MAX - 1;
-    assert_eq!(
-        store.get_at(b"b", before_last),
-        Err(Error::ReadTsCompacted {
-            ts: before_last,
-            retained: u64::MAX
-        })
-    );
+    assert_eq!(all(store, 1).unwrap_err().code(), "read_ts_compacted");
 }
 
 pub(super) fn read_guard_is_checked_first(store: &mut impl Store) {
-    store.set_min_retained_ts(5).unwrap();
+    retain_from(store, 5);
     let refused = Error::ReadTsCompacted { ts: 1, retained: 5 };
     let empty = KeyRange::new(b"b", Some(b"a"));
     assert_eq!(store.get_at(b"absent", 1), Err(refused.clone()));
@@ -227,13 +225,13 @@ pub(super) fn versions_do_not_interleave_with_longer_keys(store: &mut impl Store
     let keys = ["a", "a\0", "a\0\0\0\0\0\0\0\x02", "a\x01", "ab", "b"];
     for name in keys {
         store.put_at(key(name), key("x"), 1, 0).unwrap();
-        store.put_at(key(name), key("y"), u64::MAX, 0).unwrap();
+        store.put_at(key(name), key("y"), u64::MAX / 2, 0).unwrap();
     }
     let expected = |value: &str| keys.map(|name| format!("{name}={value}")).to_vec();
     assert_eq!(all(store, 2), Ok(expected("x")));
     assert_eq!(all(store, u64::MAX), Ok(expected("y")));
     assert_eq!(scan(store, "a", Some("a\0"), 2).unwrap(), ["a=x"]);
-    assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(u64::MAX)));
+    assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(u64::MAX / 2)));
 }
 
 pub(super) fn the_latest_commit_counts_tombstones_and_expired_versions(store: &mut impl Store) {
@@ -247,9 +245,9 @@ pub(super) fn the_latest_commit_counts_tombstones_and_expired_versions(store: &m
 
 pub(super) fn timestamp_queries_bypass_the_read_guard(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
-    store.set_min_retained_ts(9).unwrap();
+    retain_from(store, 9);
     assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(1)));
-    assert_eq!(store.last_commit_ts(), Ok(1));
+    assert_eq!(store.last_commit_ts(), Ok(9));
     assert_eq!(store.min_retained_ts(), Ok(9));
 }
 
@@ -398,17 +396,6 @@ pub(super) fn a_timestamp_is_chosen_after_the_last_commit(store: &mut impl Store
     assert_eq!(store.last_commit_ts(), Ok(8));
 }
 
-pub(super) fn commit_after_the_maximum_timestamp_fails(store: &mut impl Store) {
-    let batch = [put("a", "x")];
-    store.put_at(key("a"), key("x"), u64::MAX - 1, 0).unwrap();
-    let at = CommitAt::After(1);
-    assert_eq!(store.apply(&batch, u64::MAX - 1, at), Ok(u64::MAX));
-    // The overflow is reported before the conflict, even for an empty batch.
-    assert_eq!(store.apply(&batch, 0, at), Err(Error::VersionOverflow));
-    assert_eq!(store.apply(&[], 0, at), Err(Error::VersionOverflow));
-    assert_eq!(exactly(store, &[put("b", "x")], 0, 3), Ok(3));
-}
-
 pub(super) fn a_batch_may_be_built_for_its_timestamp(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 4, 0).unwrap();
     let committed = store.apply_built(4, CommitAt::After(2), |store, ts| {
@@ -433,9 +420,6 @@ pub(super) fn what_fails_while_a_batch_is_built_changes_nothing(store: &mut impl
     let built = store.apply_built(4, CommitAt::After(0), |_, _| Ok(vec![unknown("b")]));
     assert_eq!(built, Err(Error::UnknownOp { index: 0 }));
     assert_eq!(picture(store, &["a", "b"]), before);
-    store.put_at(key("b"), key("x"), u64::MAX, 0).unwrap();
-    let built = store.apply_built(0, CommitAt::After(0), |_, _| unreachable!("it comes first"));
-    assert_eq!(built, Err(Error::VersionOverflow));
 }
 
 pub(super) fn compaction_keeps_the_newest_version_at_or_below_its_bound(store: &mut impl Store) {
@@ -486,6 +470,7 @@ pub(super) fn compaction_changes_no_read_that_is_not_refused(store: &mut impl St
 }
 
 pub(super) fn the_retained_timestamp_never_falls(store: &mut impl Store) {
+    exactly(store, &[], 0, 9).unwrap();
     store.set_min_retained_ts(5).unwrap();
     store.set_min_retained_ts(3).unwrap();
     assert_eq!(store.min_retained_ts(), Ok(5));
@@ -493,7 +478,7 @@ pub(super) fn the_retained_timestamp_never_falls(store: &mut impl Store) {
     assert_eq!(store.min_retained_ts(), Ok(5));
     store.compact(6).unwrap();
     assert_eq!(store.min_retained_ts(), Ok(6));
-    assert_eq!(store.last_commit_ts(), Ok(0));
+    assert_eq!(store.last_commit_ts(), Ok(9));
 }
 
 pub(super) fn a_rollback_restores_versions_and_both_numbers(store: &mut impl Store) {

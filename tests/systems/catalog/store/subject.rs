@@ -8,6 +8,9 @@ use concord_catalog::{Error, Store};
 pub(super) trait Subject {
     type Store: Store;
 
+    /// Whether the store protects its catalog (spec 5.4).
+    const IS_GUARDED: bool = true;
+
     fn new() -> Self;
 
     fn store(&mut self) -> &mut Self::Store;

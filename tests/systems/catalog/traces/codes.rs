@@ -43,7 +43,12 @@ const OF_HARNESS: [&str; 5] = [
 ];
 
 /// Error codes that only variants and on-disk stores return.
-const UNHEARD: [&str; 2] = ["unexpected_eof", "backend"];
+const UNHEARD: [&str; 4] = [
+    "unexpected_eof",
+    "reserved_key",
+    "timestamp_too_large",
+    "backend",
+];
 
 const AT_1: &str = r#"
     a stats ! node_down
