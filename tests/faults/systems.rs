@@ -318,9 +318,10 @@ impl Chunk {
         ask_all(node, "get", addresses)
     }
 
-    /// Returns whether `found` is this chunk, with a blank stamp of its batch.
+    /// Returns whether `found` is this chunk, with a stamp of its batch.
     fn matches(&self, found: &Value) -> bool {
-        found["data"] == self.data && found["stamp"] == format!("{:0<194}", self.batch)
+        let stamp = found["stamp"].as_str().unwrap_or_default();
+        found["data"] == self.data && stamp.len() == 194 && stamp.starts_with(&self.batch)
     }
 }
 

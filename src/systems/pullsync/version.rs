@@ -4,6 +4,7 @@
 //! merge keeps the greater payload and the stamps of both sides, so its result does not depend on the order of arrival.
 
 use concord_base::map::SortedMap;
+use serde::Serialize;
 
 use super::error::StoreError;
 use super::limits::{HASH_SIZE, SIGNATURE_SIZE};
@@ -90,11 +91,14 @@ impl<S: Space> Version<S> {
         [&self.chunk.stamp].into_iter().chain(&self.stamps)
     }
 
+    fn serial(&self) -> Option<&[u8]> {
+        self.all_stamps().filter_map(serial::<S>).max()
+    }
+
     /// Returns the key of the total order of payloads. Invalid data, which only a program can store, always loses.
     fn rank(&self) -> (bool, Option<&[u8]>, &S::Data) {
         let Chunk { address, data, .. } = &self.chunk;
-        let serial = self.all_stamps().filter_map(serial::<S>).max();
-        (S::is_valid(address, data), serial, data)
+        (S::is_valid(address, data), self.serial(), data)
     }
 
     fn supersedes(&self, other: &Self) -> bool {
@@ -139,6 +143,53 @@ impl<S: Space> Version<S> {
         parts.extend(stamps.flat_map(|(batch, serial)| [batch, serial]));
         S::digest(&parts)
     }
+}
+
+/// The record of a version that a client has deleted. It keeps peers from bringing that version back (spec 3.6).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[serde(bound = "")]
+pub struct Tombstone<S: Space> {
+    /// The version's fingerprint, which identifies its payload without keeping any of it.
+    pub fingerprint: u64,
+    /// The version's well-formed stamps, ordered by batch.
+    pub stamps: Vec<S::Stamp>,
+}
+
+impl<S: Space> Tombstone<S> {
+    pub(crate) fn of(version: &Version<S>) -> Self {
+        Self {
+            fingerprint: version.fingerprint(),
+            stamps: version.payments().into_iter().cloned().collect(),
+        }
+    }
+
+    /// Returns whether a version is the deleted one or an older one. Any other has an upload that was not deleted.
+    pub fn covers(&self, version: &Version<S>) -> bool {
+        let stamps = Vec::from_iter(&self.stamps);
+        if newest_of_each_batch::<S>(self.stamps.iter().chain(version.all_stamps())) != stamps {
+            return false;
+        }
+        let restamped = Version::new(version.chunk.clone(), &stamps);
+        // Another payload with the same serial may be the greater one, so only a lower serial proves that it is older.
+        restamped.fingerprint() == self.fingerprint || version.serial() < restamped.serial()
+    }
+}
+
+/// Returns pulled chunks without the versions that a client has deleted.
+///
+/// Call it right before the put, because a deletion can come between a chunk's offer and its delivery.
+pub(crate) fn without_deleted<S: Space>(
+    storage: &impl Storage<S>,
+    chunks: &[Chunk<S>],
+) -> Result<Vec<Chunk<S>>, StoreError> {
+    let mut kept = Vec::new();
+    let mut rest = chunks.iter();
+    for (version, count) in Version::group(Mode::Sync, chunks) {
+        let tombstone = storage.tombstone(&version.chunk.address)?;
+        let is_deleted = tombstone.is_some_and(|tombstone| tombstone.covers(&version));
+        kept.extend(rest.by_ref().take(count).filter(|_| !is_deleted).cloned());
+    }
+    Ok(kept)
 }
 
 fn batch<S: Space>(stamp: &S::Stamp) -> Option<&[u8]> {
@@ -232,7 +283,8 @@ pub fn delivery_of<S: Space>(
     })
 }
 
-/// Returns the test whether a storage has the offered version of an address. Without fingerprints, any version counts.
+/// Returns the test whether a storage has the offered version of an address, or has deleted it. Without fingerprints,
+/// any indexed version counts.
 pub fn has_offered<'a, S: Space>(
     storage: &'a impl Storage<S>,
     hashes: &[S::Address],
@@ -249,6 +301,10 @@ pub fn has_offered<'a, S: Space>(
             let held = Version::read(storage, address)?;
             Ok(held.is_some_and(|held| held.fingerprint() == *fingerprint))
         }
-        (is_indexed, _) => Ok(is_indexed),
+        (false, Some(fingerprint)) => {
+            let tombstone = storage.tombstone(address)?;
+            Ok(tombstone.is_some_and(|tombstone| tombstone.fingerprint == *fingerprint))
+        }
+        (is_indexed, None) => Ok(is_indexed),
     }
 }

@@ -41,6 +41,8 @@ enum Call {
     Put(Mode, Vec<Chunk<Real>>),
     OtherStamps(Address),
     Delete(Address),
+    Evict(Address),
+    Tombstone(Address),
     Intervals(Address, u8),
     SetIntervals(Address, u8, Vec<(u64, u64)>),
     ResetIntervals(Option<Address>, Option<u8>),
@@ -65,6 +67,8 @@ fn answer(storage: &mut impl Storage<Real>, call: &Call) -> String {
         Call::Put(mode, chunks) => told(storage.put(*mode, chunks)),
         Call::OtherStamps(address) => told(storage.other_stamps(address)),
         Call::Delete(address) => told(storage.delete(address)),
+        Call::Evict(address) => told(storage.evict(address)),
+        Call::Tombstone(address) => told(storage.tombstone(address)),
         Call::Intervals(peer, bin) => told(storage.intervals(peer, *bin)),
         Call::SetIntervals(peer, bin, ranges) => {
             told(storage.set_intervals(peer, *bin, &set(ranges)))
@@ -142,7 +146,9 @@ fn call() -> impl Strategy<Value = Call> {
         1 => Just(Call::Cursors),
         12 => (mode(), vec(chunk(), 0..4)).prop_map(|(mode, chunks)| Call::Put(mode, chunks)),
         4 => address().prop_map(Call::OtherStamps),
-        2 => address().prop_map(Call::Delete),
+        3 => address().prop_map(Call::Delete),
+        1 => address().prop_map(Call::Evict),
+        4 => address().prop_map(Call::Tombstone),
         2 => (peer(), bin()).prop_map(|(peer, bin)| Call::Intervals(peer, bin)),
         3 => (peer(), bin(), ranges)
             .prop_map(|(peer, bin, ranges)| Call::SetIntervals(peer, bin, ranges)),
@@ -278,6 +284,7 @@ fn first_release_store_opens_and_gains_epochs_and_stamps() {
         "batches",
         "stamps",
         "evictable",
+        "tombstones",
     ] {
         let tables = to.list_tables().expect("readable");
         let later = tables.into_iter().find(|table| table.name() == name);

@@ -158,6 +158,23 @@ fn repair_restores_chunks_whose_addresses_are_lost_too() {
 }
 
 #[test]
+fn repair_restores_no_deleted_chunk() {
+    let home = Home::new();
+    let chunks = replicate(&home, 200);
+    let mut store = home.left("source", SOURCE);
+    assert_eq!(store.delete(&chunks[199].address), Ok(true));
+    store.close().expect("nothing failed");
+    // The repair does not know which chunks are lost, so it fetches all that the node lacks.
+    damage(&home.store("source"), &chunks[40].address.0);
+    let mut puller = home.start("puller", PULLER, &[]);
+    let mut source = home.start("source", SOURCE, &["--peer", &listen(&mut puller)]);
+    source.ready();
+    says(&source, "the store is repaired");
+    assert_serves(&mut source, &chunks[..199]);
+    assert_eq!(source.ask("status", &json!({}))["chunks"], 199);
+}
+
+#[test]
 fn accepted_loss_reports_the_missing_chunks() {
     let home = Home::new();
     let chunks = replicate(&home, 40);

@@ -95,6 +95,52 @@ fn evictions_keep_an_upload_whose_node_has_lost_its_store() {
 }
 
 #[test]
+fn deleted_chunk_stays_deleted_until_a_peer_gets_it_again() {
+    let home = Home::new();
+    let (mut source, listen) = home.source();
+    let deleted = json!({"address": upload(&mut source, "01")});
+    let evicted = json!({"addresses": [upload(&mut source, "02")]});
+    let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
+    puller.ready();
+    holds(&mut puller, 2);
+    puller.ask("delete", &deleted);
+    puller.kill();
+
+    let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
+    puller.ready();
+    evicts_all_but(&mut puller, &evicted, &json!([]));
+    until(|| {
+        let status = puller.ask("status", &json!({}));
+        let is_synced = status["peers"][0]["finished"] == BINS;
+        is_synced.then_some(()).ok_or(status.to_string())
+    });
+    refusal(&mut puller, "get", &deleted, "not_found");
+    upload(&mut source, "01");
+    holds(&mut puller, 2);
+    [source, puller].into_iter().for_each(Node::close);
+}
+
+#[test]
+fn repeated_put_replicates_after_every_node_has_deleted_its_chunk() {
+    let home = Home::new();
+    let (mut source, listen) = home.source();
+    let address = json!({"address": upload(&mut source, "01")});
+    let chunk = source.ask("get", &address);
+    let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
+    puller.ready();
+    for _ in 0..3 {
+        holds(&mut puller, 1);
+        assert_eq!(puller.ask("get", &address), chunk);
+        source.ask("delete", &address);
+        puller.ask("delete", &address);
+        let placed = source.ask("put", &json!({"mode": "upload", "chunks": [chunk]}));
+        assert_eq!(placed.as_array().map(Vec::len), Some(1));
+        assert_eq!(placed[0]["exists"], false);
+    }
+    [source, puller].into_iter().for_each(Node::close);
+}
+
+#[test]
 fn upload_of_a_batch_that_the_node_does_not_accept_stores_nothing() {
     let home = Home::new();
     let (mut node, _) = home.source();

@@ -8,7 +8,7 @@ use concord_pullsync::epoch::Epoch;
 use concord_pullsync::error::{ExchangeError, Reason, SealError};
 use concord_pullsync::message::{Exchanged, Failure, Protocol, Purpose};
 use concord_pullsync::puller::{CursorsError, Range, Worker, WorkerState};
-use concord_pullsync::store::{Failing, Placed, Scan};
+use concord_pullsync::store::{Failing, Placed, Scan, Tombstone};
 use concord_pullsync::wire::Kind;
 use concord_pullsync::{
     Chunk, Disk, Input, IntervalSet, Message, Mode, Neighbour, Output, Settings, Small, SmallData,
@@ -279,6 +279,29 @@ fn node_fetches_cursors_then_requests_ranges() {
     assert_eq!(outputs, messages.map(|message| send(stream, message)));
     assert_eq!(rig.state.node().expects(&stream), Some(Kind::Offer));
     assert!(!rig.state.node().has_retries());
+}
+
+#[test]
+fn deleted_chunk_is_sealed_without_being_wanted() {
+    let (mut rig, stream) = Rig::pulling();
+    rig.put(0x21);
+    rig.step(Input::Delete { address: 0x21 });
+    let outputs = rig.message(stream, offer(1, &[0x21]));
+    assert_eq!(outputs[0], send(stream, want(0)));
+    assert_eq!(sealed(&outputs), ["1;1,1"]);
+}
+
+#[test]
+fn chunk_that_is_deleted_after_its_delivery_is_not_stored() {
+    let (mut rig, stream) = Rig::delivering();
+    rig.put(0x22);
+    rig.step(Input::Delete { address: 0x22 });
+    rig.message(stream, delivery(0x21));
+    rig.message(stream, delivery(0x23));
+    assert_eq!(
+        [0x21, 0x22, 0x23].map(|it| rig.has(it)),
+        [true, false, true]
+    );
 }
 
 #[test]
@@ -845,7 +868,7 @@ fn eviction_deletes_the_covering_interval_sets() {
     let (stream, _) = rig.opened(1, live(4));
     let addresses = vec![0x21, 0x22];
     let outputs = rig.step(Input::Evict { addresses });
-    let deleted = Output::Write(Write::Delete { address: 0x21 });
+    let deleted = Output::Write(Write::Evict { address: 0x21 });
     let expected = [
         Output::Write(Write::RemoveIntervals { peer: 1, bin: 2 }),
         Output::Sync,
@@ -975,6 +998,12 @@ impl Storage<Net> for UnreadableSets {
     }
     fn put(&mut self, mode: Mode, chunks: &[Chunk<Net>]) -> Result<Vec<Placed>, StoreError> {
         Unreadable.put(mode, chunks)
+    }
+    fn evict(&mut self, _: &u8) -> Result<bool, StoreError> {
+        Ok(true)
+    }
+    fn tombstone(&self, _: &u8) -> Result<Option<Tombstone<Net>>, StoreError> {
+        Ok(None)
     }
     fn delete(&mut self, _: &u8) -> Result<bool, StoreError> {
         Ok(true)

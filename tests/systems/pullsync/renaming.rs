@@ -197,6 +197,9 @@ fn write_of(write: Write<Net>) -> Write<Wide> {
         Write::Delete { address } => Write::Delete {
             address: address_of(address),
         },
+        Write::Evict { address } => Write::Evict {
+            address: address_of(address),
+        },
         Write::SetIntervals { peer, bin, set } => Write::SetIntervals {
             peer: peer_of(peer),
             bin,

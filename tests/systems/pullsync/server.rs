@@ -10,7 +10,7 @@ use concord_pullsync::limits::MAX;
 use concord_pullsync::server::{
     Canceled, Ending, HandlerState, Opened, Ranged, Server, process_want,
 };
-use concord_pullsync::store::{Placed, Scan, Timer};
+use concord_pullsync::store::{Placed, Scan, Timer, Tombstone};
 use concord_pullsync::{Chunk, Disk, IntervalSet, Mode, Small, Space, Storage, StoreError};
 use proptest::prelude::*;
 
@@ -231,6 +231,12 @@ impl<S: Space> Storage<S> for Unreadable {
         unreadable()
     }
     fn put(&mut self, _: Mode, _: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError> {
+        unreadable()
+    }
+    fn evict(&mut self, _: &S::Address) -> Result<bool, StoreError> {
+        unreadable()
+    }
+    fn tombstone(&self, _: &S::Address) -> Result<Option<Tombstone<S>>, StoreError> {
         unreadable()
     }
     fn delete(&mut self, _: &S::Address) -> Result<bool, StoreError> {

@@ -203,3 +203,18 @@ fn invalid_fingerprints_are_skipped_together() {
         Message::decode(Kind::Offer, Bytes::new())
     );
 }
+
+#[test]
+fn tombstone_covers_only_the_deleted_version_and_older_ones() {
+    let mut disk = Disk::of(OVERLAY);
+    let deleted = signed(2, 0, 2);
+    upload(&mut disk, &[signed(2, 1, 1), deleted.clone()]).unwrap();
+    disk.delete(&deleted.address).unwrap();
+    let tombstone = disk.tombstone(&deleted.address).unwrap().unwrap();
+    let covers =
+        |(payload, batch, serial)| tombstone.covers(&signed(payload, batch, serial).into());
+    assert_eq!([(2, 0, 2), (2, 1, 1), (3, 0, 1)].map(covers), [true; 3]);
+    // These have a higher serial, a newer stamp of the other batch, a new batch, and a tied payload.
+    let new = [(2, 0, 3), (2, 1, 2), (2, 2, 0), (3, 0, 2)];
+    assert_eq!(new.map(covers), [false; 4]);
+}

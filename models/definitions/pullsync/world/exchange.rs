@@ -32,7 +32,7 @@ pub(super) struct Outgoing {
     /// The topmost ID and the hashes of an offer whose answer the core has deferred.
     deferred: Option<(u64, Vec<u8>)>,
     outstanding: Vec<u8>,
-    /// Whether the want has omitted an absent chunk.
+    /// Whether the want has omitted an absent chunk that no client has deleted.
     is_partial: bool,
     pub(super) kept: Vec<Chunk<Names>>,
     rejected: Vec<u8>,
@@ -224,7 +224,8 @@ impl Outgoing {
             if is_chosen {
                 bits[index / 8] |= 1 << (index % 8);
                 self.outstanding.push(*address);
-            } else if !contents.is_indexed(*address) {
+            } else if !contents.is_indexed(*address) && !contents.history.deleted.contains(address)
+            {
                 self.is_partial = true;
             }
         }

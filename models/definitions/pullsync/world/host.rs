@@ -8,7 +8,7 @@ use concord_pullsync::error::Reason;
 use concord_pullsync::node::Running;
 use concord_pullsync::process::{self, Options};
 use concord_pullsync::puller::seal;
-use concord_pullsync::{Chunk, Input, Mode, Node, Output, Process, Settings, StoreError};
+use concord_pullsync::{Chunk, Input, Message, Mode, Node, Output, Process, Settings, StoreError};
 use concord_search::model::MarkKind;
 
 use super::Cluster;
@@ -17,7 +17,7 @@ use super::drawing::{event, tell_struck};
 use super::eviction::{Answered, check_uploads_stay};
 use super::exchange::is_postponement;
 use super::network::{host_of, other_end};
-use super::properties::{ONLY_VALID_STORED, REGISTRY_EXACT, UPLOADS_KEPT};
+use super::properties::{DELETED_STAYS_DELETED, ONLY_VALID_STORED, REGISTRY_EXACT, UPLOADS_KEPT};
 use super::pulling::{Cursors, Pulling};
 use super::serving::{PENDING_CANCELS, Serving};
 use super::space::{
@@ -27,7 +27,7 @@ use super::space::{
 use super::store::{Access, Store, Write};
 use super::streams::Streams;
 use super::tables::Contents;
-use super::versions::Summary;
+use super::versions::{Summary, undeleted};
 use super::view::Clients;
 use super::wording::show_versions;
 use crate::shared::Shared;
@@ -302,9 +302,19 @@ impl Oracles<'_> {
         };
         self.streams.check(&seen).map_err(located)?;
         if !self.is_upload {
+            check_undeleted(puts.clone(), &old_store).map_err(located)?;
             for chunks in puts {
                 check_pulled(chunks, &old_store, seen.store, self.witnessed).map_err(located)?;
             }
+        }
+        if let Input::Message {
+            message: Message::Offer { hashes, .. },
+            ..
+        } = &input
+        {
+            let is_deleted = |address| old_store.contents.history.deleted.contains(address);
+            self.witnessed
+                .record("deleted_chunk_offered", hashes.iter().any(is_deleted));
         }
         if let Input::Idle { stream } = input {
             let has_given_up = |(own, running): (&u32, &Running<Names>)| {
@@ -494,14 +504,6 @@ impl Cluster {
                     .iter()
                     .try_for_each(|chunk| host.check_upload(node, chunk))?;
             }
-            (process::Input::Delete { address }, Output::Deleted(Ok(_))) => {
-                let history = &mut self.host_mut(node).store.contents.history;
-                history.deleted.push(*address);
-                history.ever_deleted.insert(*address, ());
-            }
-            (process::Input::Evict { .. }, Output::Evicted(Ok(_))) => {
-                self.host_mut(node).store.contents.history.deleted.clear();
-            }
             (_, Output::Placed(Err(StoreError::Superseded(_)))) => {
                 story::outcome(&"but the call is refused, because a newer payload is stored");
             }
@@ -635,6 +637,23 @@ fn comes_from_peer(input: &process::Input<Names>) -> bool {
 pub(super) fn has_cursors(core: &Node<Names>, peer: u8) -> bool {
     let mut tracked = core.puller().tracked();
     tracked.any(|(name, cursors)| *name == peer && cursors.is_some())
+}
+
+/// Checks that the puts of one step, which do not come from a client, bring back no deleted version.
+fn check_undeleted<'a>(
+    puts: impl Iterator<Item = &'a Vec<Chunk<Names>>>,
+    before: &Store,
+) -> Result<(), Violation> {
+    let mut deleted = before.contents.history.deleted.clone();
+    for chunks in puts {
+        require!(
+            DELETED_STAYS_DELETED,
+            undeleted(&mut deleted, chunks) == *chunks,
+            "the puller stores {}, although a client has deleted some of these, and nobody has uploaded them since",
+            show_versions(chunks)
+        );
+    }
+    Ok(())
 }
 
 /// Checks the chunks of a put that does not come from a client.

@@ -200,6 +200,7 @@ fn versions() -> Preset {
         &[VERSIONS_CONVERGE, UPLOADS_KEPT, MATCHES_STORE, IDS_UNIQUE],
     )
     .reaches("confirmed_chunk_evicted", &[LAST_COPY_KEPT, UPLOADS_NOT_EVICTED])
+    .reaches("deleted_chunk_offered", &[DELETED_STAYS_DELETED])
 }
 
 fn evictions() -> Preset {

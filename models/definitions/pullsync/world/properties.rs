@@ -18,7 +18,7 @@ pub(super) const SEALED_IMPLIES_PRESENT: Requirement = Requirement {
     name: "sealed_implies_present",
     ids: "sealed_implies_present",
     statement: "Once a puller has a peer's cursors, it holds every admissible chunk whose current ID it has sealed, \
-        unless it deleted the chunk.",
+        unless it deleted the chunk with all its stamps.",
 };
 pub(super) const MATCHES_STORE: Requirement = Requirement {
     name: "matches_store",
@@ -136,11 +136,16 @@ pub(super) const LAST_COPY_KEPT: Requirement = Requirement {
     statement: "An eviction deletes only a payload that a peer held as an upload when it answered, and lists the \
         requested chunks that stay.",
 };
+pub(super) const DELETED_STAYS_DELETED: Requirement = Requirement {
+    name: "deleted_stays_deleted",
+    ids: "deleted_stays_deleted",
+    statement: "Neither a pull nor a repair brings back a version that a client has deleted, or an older one.",
+};
 pub(super) const SLOW_PEER_ISOLATED: Requirement = Requirement {
     name: "slow_peer_isolated",
     ids: "slow_peer_isolated",
-    statement: "A puller answers the first offer of an ID at once, and wants every absent chunk that no other peer is \
-        delivering.",
+    statement: "A puller answers the first offer of an ID at once, and wants every absent chunk that no client has \
+        deleted and no other peer is delivering.",
 };
 pub(super) const FETCHED_FROM_ONE_PEER: Requirement = Requirement {
     name: "fetched_from_one_peer",
@@ -203,6 +208,7 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     UPLOADS_KEPT,
     UPLOADS_NOT_EVICTED,
     LAST_COPY_KEPT,
+    DELETED_STAYS_DELETED,
     FETCHED_FROM_ONE_PEER,
     SLOW_PEER_ISOLATED,
     NAMES_IDENTIFY_PROCESSES,
@@ -224,6 +230,12 @@ impl Cluster {
         let own = &puller.store.contents;
         let theirs = &server.store.contents;
         let is_rejected = |chunk: &Chunk<Names>| !puller.store.accepts_any(theirs.summary(chunk));
+        // A new stamp is a new upload, which must reach even a node that has deleted the chunk.
+        let is_deleted = |chunk: &Chunk<Names>| {
+            let deleted = own.history.ever_deleted.get(&chunk.address);
+            own.history.deleted.contains(&chunk.address)
+                && deleted.is_some_and(|deleted| deleted.has_stamps_of(theirs.summary(chunk)))
+        };
         for bin in bins {
             let sealed = own.sealed(name, bin);
             let entries = theirs.entries(bin);
@@ -231,7 +243,7 @@ impl Cluster {
                 require!(
                     SEALED_IMPLIES_PRESENT,
                     own.is_indexed(address)
-                        || own.history.deleted.contains(&address)
+                        || theirs.chunk(address).is_some_and(is_deleted)
                         || theirs.chunk(address).is_some_and(is_rejected),
                     "{} has sealed ID {id} in bin {bin} of {} as synced, so it must hold #{address}, but lacks it",
                     letter(node),

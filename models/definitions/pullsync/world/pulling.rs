@@ -16,6 +16,7 @@ use super::properties::{
 };
 use super::space::{BINS, Names, show_peer};
 use super::store::{Store, Write};
+use super::versions::undeleted;
 use super::wording::{show_messages, show_range};
 use crate::pullsync::names;
 use crate::violation::joined;
@@ -153,13 +154,17 @@ impl Pulling {
             }
             _ => {}
         }
-        for exchange in self.exchanges.values() {
+        let mut deleted = store.contents.history.deleted.clone();
+        self.exchanges.change_each(|exchange| {
+            if exchange.due.is_some_and(|due| due != Ending::Fatal) {
+                exchange.kept = undeleted(&mut deleted, &exchange.kept);
+            }
             exchange.required_writes(&store.contents, &mut required.writes);
-        }
+        });
         if let Input::Evict { addresses } = input {
             required
                 .writes
-                .extend(addresses.iter().copied().map(Write::Delete));
+                .extend(addresses.iter().copied().map(Write::Evict));
         }
         required
     }
@@ -530,7 +535,7 @@ impl Required {
     ) -> Result<(), Violation> {
         if let Input::Evict { .. } = seen.input {
             self.writes
-                .retain(|write| !matches!(write, Write::Delete(address) if !seen.evicts(*address)));
+                .retain(|write| !matches!(write, Write::Evict(address) if !seen.evicts(*address)));
         }
         if seen.has_failed {
             if seen.stream().is_none() {

@@ -187,6 +187,8 @@ impl Store {
             filled.err().unwrap_or_default()
         );
         (new.history.uploads).clone_from(&self.contents.history.uploads);
+        (new.history.deleted).clone_from(&self.contents.history.deleted);
+        (new.history.ever_deleted).clone_from(&self.contents.history.ever_deleted);
         let destroyed = &mut new.history.destroyed;
         destroyed.clone_from(&self.contents.history.destroyed);
         if loss == Loss::LostTable {

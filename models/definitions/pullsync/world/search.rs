@@ -88,6 +88,10 @@ impl Searched for Cluster {
             "outdated_chunk_kept",
             "A chunk changed after a peer had confirmed it, and was not evicted.",
         ),
+        (
+            "deleted_chunk_offered",
+            "A peer offered a chunk that the node had deleted.",
+        ),
     ];
 
     fn start(setup: &Setup) -> Vec<Self> {

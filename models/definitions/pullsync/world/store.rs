@@ -7,7 +7,7 @@ use std::num::NonZeroU64;
 use concord_pullsync::epoch::Epoch;
 use concord_pullsync::process::repair::{self, Candidate, LostChunks, Missing};
 use concord_pullsync::process::{self, Commit, Done, store};
-use concord_pullsync::store::{Placed, Scan};
+use concord_pullsync::store::{Placed, Scan, Tombstone};
 use concord_pullsync::{
     Batches, Chunk, Input, IntervalSet, Mode, Node, Output, Storage, StoreError,
 };
@@ -306,6 +306,7 @@ fn show_placed(placed: &Placed) -> String {
 pub(super) enum Write {
     Put(Mode, Vec<Chunk<Names>>),
     Delete(u8),
+    Evict(u8),
     Seal { peer: u8, bin: u8, ids: Vec<u64> },
     Unseal { peer: u8, bin: u8 },
     Meet { peer: u8, epoch: Option<u64> },
@@ -320,6 +321,7 @@ impl Display for Write {
             Write::Put(Mode::Sync, chunks) => write!(f, "store pulled {}", show_versions(chunks)),
             Write::Put(Mode::Cache, chunks) => write!(f, "cache {}", show_versions(chunks)),
             Write::Delete(address) => write!(f, "delete #{address}"),
+            Write::Evict(address) => write!(f, "evict #{address}"),
             Write::Seal { peer, bin, ids } => {
                 let (ids, peer) = (names::ids(ids), show_peer(*peer));
                 write!(f, "seal {{{ids}}} in bin {bin} of {peer}")
@@ -386,6 +388,23 @@ impl<'a> Access<'a> {
         if self.verdict.is_ok() {
             self.verdict = check(self.store);
         }
+    }
+
+    /// Runs a transaction that removes a chunk, and returns whether the chunk existed.
+    fn remove(
+        &mut self,
+        address: u8,
+        remove: fn(&mut Contents, &u8) -> Result<Done<bool>, Refusal>,
+    ) -> Result<bool, StoreError> {
+        let before = self.attempt(Operation::Delete)?.clone();
+        let existed = self.store.transact(|tables| remove(tables, &address));
+        // After a repair, the deletion of a lost chunk gives it up (spec 9.7).
+        if !before.is_repairing() {
+            self.store.contents.history.destroyed.remove(&address);
+        }
+        self.store.contents.history.uploads.remove(&address);
+        self.check(|store| store.check_delete(&before, address, existed));
+        Ok(existed)
     }
 
     /// Records the sets that a transaction has deleted, and compares their number with the `count` that it returned.
@@ -459,7 +478,7 @@ impl Storage<Names> for Access<'_> {
                 history.uploads.insert(chunk.address, ());
             }
             if mode != Mode::Cache {
-                history.deleted.retain(|address| *address != chunk.address);
+                history.deleted.remove(&chunk.address);
             }
         }
         self.writes.push(Write::Put(mode, chunks.to_vec()));
@@ -472,17 +491,28 @@ impl Storage<Names> for Access<'_> {
         Ok(stamps.cloned().unwrap_or_default())
     }
 
-    fn delete(&mut self, address: &u8) -> Result<bool, StoreError> {
-        let before = self.attempt(Operation::Delete)?.clone();
-        let existed = self.store.transact(|tables| store::delete(tables, address));
-        // After a repair, the deletion of a lost chunk gives it up (spec 9.7).
-        if !before.is_repairing() {
-            self.store.contents.history.destroyed.remove(address);
-        }
-        self.store.contents.history.uploads.remove(address);
-        self.writes.push(Write::Delete(*address));
-        self.check(|store| store.check_delete(&before, *address, existed));
+    fn evict(&mut self, address: &u8) -> Result<bool, StoreError> {
+        let existed = self.remove(*address, store::evict)?;
+        self.writes.push(Write::Evict(*address));
         Ok(existed)
+    }
+
+    fn delete(&mut self, &address: &u8) -> Result<bool, StoreError> {
+        let contents = &self.store.contents;
+        let version = contents.chunk(address).map(|chunk| contents.summary(chunk));
+        let existed = self.remove(address, store::delete)?;
+        let history = &mut self.store.contents.history;
+        if let Some(version) = version.filter(|_| !history.deleted.contains(&address)) {
+            let earlier = history.ever_deleted.get(&address).unwrap_or(&version);
+            history.ever_deleted.insert(address, earlier.join(version));
+            history.deleted.insert(address, version);
+        }
+        self.writes.push(Write::Delete(address));
+        Ok(existed)
+    }
+
+    fn tombstone(&self, address: &u8) -> Result<Option<Tombstone<Names>>, StoreError> {
+        Ok(self.store.contents.tombstones.get(address).cloned())
     }
 
     fn intervals(&self, peer: &u8, bin: u8) -> Result<Option<IntervalSet>, StoreError> {

@@ -191,6 +191,7 @@ impl Streams {
                     SLOW_PEER_ISOLATED,
                     wanted.contains(address)
                         || seen.store.contents.is_indexed(*address)
+                        || seen.store.contents.history.deleted.contains(address)
                         || others.any(|other| other.wanted.contains(address)),
                     "#{address} is not wanted from {}, although no other peer is delivering it",
                     show_peer(own.peer)

@@ -6,11 +6,12 @@ use concord_base::map::{FlatMap, FlatSet};
 use concord_pullsync::epoch::Epoch;
 use concord_pullsync::process::rebuild::{Index, Salvage, Table, Visit};
 use concord_pullsync::process::{Listing, LossRecord, Losses, Place, Tables};
-use concord_pullsync::store::Version;
+use concord_pullsync::store::{Tombstone, Version};
 use concord_pullsync::{Batches, Chunk, IntervalSet};
 
 use super::action::Loss;
 use super::space::{BINS, Names};
+use super::versions::Summary;
 use crate::shared::Shared;
 
 /// The maximum number of IDs that are listed for a set, since a bug may seal all 2^64.
@@ -24,6 +25,7 @@ pub(super) struct Contents {
     /// The further stamps of the chunks that have any.
     pub(super) stamps: FlatMap<u8, Vec<u8>>,
     evictable: FlatSet<u8>,
+    pub(super) tombstones: FlatMap<u8, Tombstone<Names>>,
     pub(super) index: FlatMap<Place, u8>,
     pub(super) places: FlatMap<u8, Place>,
     pub(super) cursors: [u64; BINS as usize],
@@ -41,10 +43,10 @@ pub(super) struct Contents {
 /// The facts about a file that only the checks know.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct History {
-    /// The chunks that a client has deleted, which need not be pulled again.
-    pub(super) deleted: Vec<u8>,
-    /// The chunks that a client has deleted at any time, even if they have returned.
-    pub(super) ever_deleted: FlatSet<u8>,
+    /// The version that a client has deleted, for each chunk that has not been indexed since.
+    pub(super) deleted: FlatMap<u8, Summary>,
+    /// The merge of the versions that clients have deleted at any time, even if the chunk has returned.
+    pub(super) ever_deleted: FlatMap<u8, Summary>,
     /// The chunks that a client has uploaded, and has neither deleted nor given up since.
     pub(super) uploads: FlatSet<u8>,
     /// The indexed chunks that damage has destroyed, each with whether its address has survived.
@@ -86,6 +88,7 @@ impl Contents {
     pub(super) fn differs_visibly(&self, other: &Self) -> bool {
         self.chunks != other.chunks
             || self.stamps != other.stamps
+            || self.tombstones != other.tombstones
             || self.index != other.index
             || self.cursors != other.cursors
             || self.epochs != other.epochs
@@ -174,6 +177,22 @@ impl Tables<Names> for Contents {
             false => self.evictable.remove(address),
         };
         Ok(former.is_some())
+    }
+
+    fn has_tombstone(&mut self, address: &u8) -> Result<bool, Refusal> {
+        Ok(self.tombstones.contains(address))
+    }
+
+    fn set_tombstone(
+        &mut self,
+        address: &u8,
+        tombstone: Option<Tombstone<Names>>,
+    ) -> Result<(), Refusal> {
+        match tombstone {
+            Some(tombstone) => self.tombstones.insert(*address, tombstone),
+            None => self.tombstones.remove(address),
+        };
+        Ok(())
     }
 
     fn place(&mut self, address: &u8) -> Result<Option<Place>, Refusal> {
@@ -358,6 +377,7 @@ impl Salvage<Names, Contents> for Damaged<'_> {
             Table::Lost => to.lost = Some(file.lost.clone().unwrap_or_default()),
             Table::Stamps => to.stamps.clone_from(&file.stamps),
             Table::Synced => {}
+            Table::Tombstones => to.tombstones.clone_from(&file.tombstones),
         }
         Ok(false)
     }

@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Display};
 
+use concord_base::map::FlatMap;
 use concord_checker::cluster::letter;
 use concord_pullsync::Chunk;
 use concord_pullsync::store::fingerprints;
@@ -14,7 +15,7 @@ use super::tables::Contents;
 use crate::world::{Violation, require};
 
 /// A payload, with the highest serial of each batch that has paid for its address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Summary {
     pub(super) data: u8,
     pub(super) serials: [Option<u8>; 3],
@@ -43,6 +44,32 @@ impl Summary {
         let serials = [0, 1, 2].map(|batch| self.serials[batch].max(other.serials[batch]));
         Summary { data, serials }
     }
+
+    /// Returns whether each stamp of `other` is one of this version's, or an older one of the same batch.
+    pub(super) fn has_stamps_of(self, other: Self) -> bool {
+        self.join(other).serials == self.serials
+    }
+}
+
+/// Returns the pulled chunks that a node may store, given the versions that it has `deleted`, and removes their
+/// addresses from those (spec 3.6).
+pub(super) fn undeleted(
+    deleted: &mut FlatMap<u8, Summary>,
+    chunks: &[Chunk<Names>],
+) -> Vec<Chunk<Names>> {
+    let mut stored = Vec::new();
+    for chunks in chunks.chunk_by(|one, next| one.address == next.address) {
+        let Chunk { address, data, .. } = chunks[0];
+        let version = Summary::new(data, chunks.iter().map(|chunk| chunk.stamp));
+        let is_deleted = deleted.get(&address).is_some_and(|old| {
+            old.has_stamps_of(version) && (old.data == data || old.serial() > version.serial())
+        });
+        if !is_deleted {
+            deleted.remove(&address);
+            stored.extend_from_slice(chunks);
+        }
+    }
+    stored
 }
 
 impl Display for Summary {

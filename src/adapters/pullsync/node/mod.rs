@@ -15,6 +15,7 @@ mod census;
 mod eviction;
 mod links;
 mod pulling;
+mod renewal;
 mod streams;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -414,7 +415,8 @@ fn report_repair(missing: Missing, tell: &EventHandler) {
 }
 
 impl Requests {
-    /// Stores chunks without validating their data. They are durable when this returns.
+    /// Stores chunks without validating their data. They are durable when this returns. The upload of a chunk that this
+    /// node has deleted also reaches the peers that have deleted it.
     ///
     /// # Errors
     /// If the storage fails, a stamp [is invalid](StoreError::InvalidStamp), or an upload
@@ -424,11 +426,17 @@ impl Requests {
         if let Some(length) = lengths.find(|length| *length != limits::STAMP_SIZE) {
             return Err(StoreError::InvalidStamp(length).into());
         }
-        self.0.shell.put(mode, chunks)
+        let shell = &self.0.shell;
+        if mode != Mode::Upload {
+            return shell.put(mode, chunks);
+        }
+        let (chunks, firsts) = shell.inspect(|_, store| renewal::renew(store, chunks))?;
+        let placed = shell.put(mode, chunks)?;
+        Ok(firsts.into_iter().map(|first| placed[first]).collect())
     }
 
-    /// Deletes a chunk, and returns whether it existed. While [`ChunkStore::is_repairing`], a lost chunk counts as
-    /// absent, and may return.
+    /// Deletes a chunk, and returns whether it existed. If it did, only a new upload brings it back. While
+    /// [`ChunkStore::is_repairing`], a lost chunk counts as absent, and may return.
     ///
     /// # Errors
     /// If the storage fails: nothing was deleted.

@@ -21,7 +21,7 @@ use concord_pullsync::epoch::Epoch;
 use concord_pullsync::limits::{BINS, HASH_SIZE};
 use concord_pullsync::process::repair::{Candidate, LostChunks, Missing, end};
 use concord_pullsync::process::{Commit, Done, LossRecord, Losses as _, Store, Tables as _, store};
-use concord_pullsync::store::{Placed, Scan, interval_key};
+use concord_pullsync::store::{Placed, Scan, Tombstone, interval_key};
 use concord_pullsync::{
     Address, Batches, Chunk, IntervalSet, Mode, Real, Storage, StoreError, eviction,
 };
@@ -40,7 +40,7 @@ use crate::database::schema::{Flaw, note_uploads, read_cluster, write_cluster};
 use crate::database::uncached::Uncached;
 use crate::error::Error;
 use crate::integrity::Damage;
-use tables::{Reading, Writing, read_epochs, read_stamps};
+use tables::{Reading, Writing, read_epochs, read_stamps, split_stamps};
 
 pub use repair::Unrestored;
 pub(crate) use verify::invalid_records;
@@ -61,6 +61,9 @@ const STAMPS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new(
 
 /// `true` for the chunks that were only pulled or cached. All others count as uploads.
 const EVICTABLE: TableDefinition<'_, &Hash, bool> = TableDefinition::new("evictable");
+
+/// The fingerprint and the concatenated stamps of each deleted version.
+const TOMBSTONES: TableDefinition<'_, &Hash, (u64, &[u8])> = TableDefinition::new("tombstones");
 
 /// The pull index, by bin and bin ID.
 const INDEX: TableDefinition<'_, (u8, u64), &Hash> = TableDefinition::new("index");
@@ -403,6 +406,23 @@ impl ChunkStore {
         }
     }
 
+    /// Runs a transaction that removes a chunk, and returns whether the chunk existed.
+    fn remove(
+        &mut self,
+        address: &Address,
+        remove: fn(&mut Writing<'_>, &Address) -> Result<Done<bool>, Flaw>,
+    ) -> Result<bool, StoreError> {
+        let (existed, place) = self.write(|tables| {
+            let place = tables.place(address)?;
+            let done = remove(tables, address)?;
+            Ok(done.commit.with((done.result, place)))
+        })?;
+        if let Some((bin, _)) = place {
+            self.entries[usize::from(bin)] -= 1;
+        }
+        Ok(existed)
+    }
+
     fn refuse_if_failed(&self) -> Result<(), StoreError> {
         self.damage().or(self.failure.clone()).map_or(Ok(()), Err)
     }
@@ -494,16 +514,25 @@ impl Storage<Real> for ChunkStore {
         Ok(placed)
     }
 
+    fn evict(&mut self, address: &Address) -> Result<bool, StoreError> {
+        self.remove(address, |tables, address| store::evict(tables, address))
+    }
+
     fn delete(&mut self, address: &Address) -> Result<bool, StoreError> {
-        let (existed, place) = self.write(|tables| {
-            let place = tables.place(address)?;
-            let done = store::delete(tables, address)?;
-            Ok(done.commit.with((done.result, place)))
-        })?;
-        if let Some((bin, _)) = place {
-            self.entries[usize::from(bin)] -= 1;
-        }
-        Ok(existed)
+        self.remove(address, |tables, address| store::delete(tables, address))
+    }
+
+    fn tombstone(&self, address: &Address) -> Result<Option<Tombstone<Real>>, StoreError> {
+        self.read(|from| {
+            let found = from.open_table(TOMBSTONES)?.get_owned(&address.0)?;
+            Ok(found.map(|found| {
+                let (fingerprint, stamps) = found.value();
+                Tombstone {
+                    fingerprint,
+                    stamps: split_stamps(stamps),
+                }
+            }))
+        })
     }
 
     fn intervals(&self, peer: &Address, bin: u8) -> Result<Option<IntervalSet>, StoreError> {
@@ -623,6 +652,7 @@ impl Kind for StoreFormat {
         to.open_table(EPOCHS)?;
         to.open_table(MET)?;
         to.open_table(EVICTABLE)?;
+        to.open_table(TOMBSTONES)?;
         note_uploads(to)
     }
 

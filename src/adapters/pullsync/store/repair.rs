@@ -10,7 +10,7 @@ use redb::{TableHandle as _, Value};
 use super::tables::{Reading, Writing, decode_listing, key_of};
 use super::{
     CHUNKS, COUNTERS, ChunkStore, EPOCHS, EVICTABLE, Hash, INDEX, INTERVALS, LOST, PLACES, STAMPS,
-    SYNCED, StoreFormat,
+    SYNCED, StoreFormat, TOMBSTONES,
 };
 use crate::database::rebuild::rebuild;
 use crate::database::salvage::{Gap, Salvage};
@@ -94,6 +94,7 @@ impl<'t> rebuild::Salvage<Real, Writing<'t>> for Salvage {
             Table::Lost => LOST.name(),
             Table::Stamps => STAMPS.name(),
             Table::Synced => SYNCED.name(),
+            Table::Tombstones => TOMBSTONES.name(),
         })
     }
 
@@ -108,6 +109,7 @@ impl<'t> rebuild::Salvage<Real, Writing<'t>> for Salvage {
             Table::Lost => self.copy(LOST, to),
             Table::Stamps => self.copy(STAMPS, to),
             Table::Synced => self.copy(SYNCED, to),
+            Table::Tombstones => self.copy(TOMBSTONES, to),
         };
         Ok(!gaps?.is_empty())
     }

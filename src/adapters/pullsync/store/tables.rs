@@ -8,7 +8,7 @@ use bytes::Bytes;
 use concord_pullsync::epoch::Epoch;
 use concord_pullsync::limits::STAMP_SIZE;
 use concord_pullsync::process::{Listing, LossRecord, Losses, Place, Tables};
-use concord_pullsync::store::{Version, interval_key};
+use concord_pullsync::store::{Tombstone, Version, interval_key};
 use concord_pullsync::{Address, Batches, Chunk, IntervalSet, Real};
 use redb::{
     Key, ReadTransaction, ReadableTable, ReadableTableMetadata as _, Table, TableDefinition,
@@ -17,7 +17,7 @@ use redb::{
 
 use super::{
     AGAIN, BATCHES, Bins, CHUNKS, CLOSED_EPOCH, COUNTERS, EPOCHS, EVICTABLE, Hash, INDEX,
-    INTERVALS, LOST, MET, NEW, PLACES, STAMPS, SYNCED, flaw, owner,
+    INTERVALS, LOST, MET, NEW, PLACES, STAMPS, SYNCED, TOMBSTONES, flaw, owner,
 };
 use crate::database::schema::{Flaw, META};
 
@@ -63,10 +63,11 @@ pub(super) fn read_stamps(
         return Ok(Vec::new());
     };
     let (_, further) = record.value();
-    Ok(further
-        .chunks(STAMP_SIZE)
-        .map(Bytes::copy_from_slice)
-        .collect())
+    Ok(split_stamps(further))
+}
+
+pub(super) fn split_stamps(stamps: &[u8]) -> Vec<Bytes> {
+    Vec::from_iter(stamps.chunks(STAMP_SIZE).map(Bytes::copy_from_slice))
 }
 
 /// A table that is opened at its first use, and then stays open.
@@ -99,6 +100,7 @@ pub(super) struct Writing<'t> {
     chunks: Lazy<'t, &'static Hash, (&'static [u8], &'static [u8])>,
     stamps: Lazy<'t, &'static Hash, (&'static [u8], &'static [u8])>,
     evictable: Lazy<'t, &'static Hash, bool>,
+    tombstones: Lazy<'t, &'static Hash, (u64, &'static [u8])>,
     index: Lazy<'t, Place, &'static Hash>,
     places: Lazy<'t, &'static Hash, Place>,
     counters: Lazy<'t, u8, u64>,
@@ -111,6 +113,7 @@ impl<'t> Writing<'t> {
             chunks: Lazy::new(to, CHUNKS),
             stamps: Lazy::new(to, STAMPS),
             evictable: Lazy::new(to, EVICTABLE),
+            tombstones: Lazy::new(to, TOMBSTONES),
             index: Lazy::new(to, INDEX),
             places: Lazy::new(to, PLACES),
             counters: Lazy::new(to, COUNTERS),
@@ -200,6 +203,23 @@ impl Tables<Real> for Writing<'_> {
             false => table.remove(&address.0)?,
         };
         Ok(former.is_some())
+    }
+
+    fn has_tombstone(&mut self, address: &Address) -> Result<bool, Flaw> {
+        Ok(self.tombstones.open()?.get(&address.0)?.is_some())
+    }
+
+    fn set_tombstone(
+        &mut self,
+        address: &Address,
+        tombstone: Option<Tombstone<Real>>,
+    ) -> Result<(), Flaw> {
+        let table = self.tombstones.open()?;
+        match tombstone {
+            Some(it) => table.insert(&address.0, (it.fingerprint, &it.stamps.concat()[..]))?,
+            None => table.remove(&address.0)?,
+        };
+        Ok(())
     }
 
     fn place(&mut self, address: &Address) -> Result<Option<Place>, Flaw> {

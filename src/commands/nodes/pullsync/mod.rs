@@ -41,7 +41,8 @@ Standard input has one request per line: {\"op\":\"upload\",\"args\":{\"file\":\
   put       mode (upload, sync, cache), chunks: a list of {address, data, stamp}
   upload    payload or file, batch: cut into chunks of 4096 bytes, stamped with the batch
   generate  count, seed, order, batch: `count` new chunks with proximity of at least `order`
-  get, delete  address
+  get       address
+  delete    address: the chunk stays deleted at this node until some node gets it as a new upload
   evict     addresses: deletes and pulls again the chunks that a peer keeps as uploads; lists the others
   depth     depth: bins below it are not pulled
   interval  peer, bin

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::Read;
+use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use concord_trace::{Args, Flaw};
@@ -62,11 +63,13 @@ pub(super) fn perform(
         }
         "upload" => {
             only(&["file", "payload", "batch"])?;
-            upload(requests, stamp(args, batches)?, args)
+            // With the time as its serial, the upload is new even to the peers that have deleted its chunks.
+            let time = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
+            upload(requests, stamp(args, batches, time)?, args)
         }
         "generate" => {
             only(&["count", "seed", "order", "batch"])?;
-            generate(requests, overlay, stamp(args, batches)?, args)
+            generate(requests, overlay, stamp(args, batches, 0)?, args)
         }
         "get" => get(requests, address()?),
         "delete" => delete(requests, address()?),
@@ -162,14 +165,17 @@ fn delete(requests: &Requests, address: Address) -> Result<Value, Failure> {
     Ok(json!({ "existed": existed }))
 }
 
-/// Returns the stamp for new chunks. Its signature is blank, since the verifier ignores it (spec 2.4).
-fn stamp(args: &Args<'_>, batches: &[[u8; 32]]) -> Result<Bytes, Failure> {
+/// Returns the stamp for new chunks. It has the serial in place of a signature, which the verifier ignores (spec 2.4).
+fn stamp(args: &Args<'_>, batches: &[[u8; 32]], serial: u128) -> Result<Bytes, Failure> {
     let batch = match args.optional_string("batch")? {
         Some(_) => args.array("batch")?,
         None => batches[0],
     };
     require_accepted(batches, &batch)?;
-    Ok([batch.as_slice(), &[0; SIGNATURE_SIZE]].concat().into())
+    let padding = [0; SIGNATURE_SIZE - size_of::<u128>()];
+    Ok([batch.as_slice(), &padding, &serial.to_be_bytes()]
+        .concat()
+        .into())
 }
 
 /// Fails unless the node accepts an upload's batch. Peers with the same flags would reject its chunks.

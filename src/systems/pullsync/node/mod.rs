@@ -351,7 +351,7 @@ fn delete<S: Space>(host: &mut impl Host<S>, addresses: &[S::Address]) {
         if storage.is_upload(address)? {
             skipped.push(*address);
         } else {
-            storage.delete(address)?;
+            storage.evict(address)?;
         }
         Ok(())
     });

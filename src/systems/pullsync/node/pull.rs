@@ -11,7 +11,7 @@ use crate::message::{Exchanged, Failure, Message, Output, Purpose};
 use crate::puller::{Neighbour, Outcome, Range, Start, seal};
 use crate::space::{Chunk, Delivery, Space};
 use crate::store::{Mode, Storage as _};
-use crate::version::has_offered;
+use crate::version::{has_offered, without_deleted};
 
 /// Why an exchange is aborted.
 #[derive(Clone)]
@@ -479,12 +479,13 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Stores the accepted chunks in one put, and wakes waiting handlers.
+    /// Stores the accepted chunks in one put, except those that a client has deleted, and wakes waiting handlers.
     fn store(
         &mut self,
         host: &mut impl Host<S>,
         kept: &[Chunk<S>],
     ) -> Result<Vec<S::Address>, StoreError> {
+        let kept = &without_deleted(host.storage(), kept)?;
         if kept.is_empty() {
             return Ok(Vec::new());
         }

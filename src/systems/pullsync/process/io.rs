@@ -12,7 +12,7 @@ use crate::store::Mode;
 pub enum Input<S: Space> {
     /// A client stores chunks, which are not validated.
     Put { mode: Mode, chunks: Vec<Chunk<S>> },
-    /// A client deletes a chunk.
+    /// A client deletes a chunk, which is not pulled again until it is uploaded again (spec 3.6).
     Delete { address: S::Address },
     /// A client deletes chunks that are to be pulled again. Uploads are skipped (spec 9.5).
     Evict { addresses: Vec<S::Address> },

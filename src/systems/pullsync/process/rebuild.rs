@@ -15,6 +15,7 @@ pub enum Table {
     Lost,
     Stamps,
     Synced,
+    Tombstones,
 }
 
 /// One of the two tables that hold the entries of the pull index.
@@ -73,6 +74,7 @@ pub fn fill<S: Space, T: Tables<S>, O: Salvage<S, T>>(
             "its format record is lost, and it has no table of chunks",
         ));
     }
+    old.copy(Table::Tombstones, to)?;
     let has_lost_chunks = old.copy(Table::Chunks, to)?;
     let has_lost_addresses = old.copy(Table::Lost, to)?;
     old.copy(Table::Counters, to)?;
@@ -130,7 +132,8 @@ fn restore<S: Space, T: Tables<S>>(
     Ok(())
 }
 
-/// Gives a new ID to each chunk whose entry may be lost. Indexing one that was only cached is harmless.
+/// Gives a new ID to each chunk whose entry may be lost. Indexing one that was only cached is harmless, unless its
+/// address was deleted.
 fn index_unplaced<S: Space, T: Tables<S>>(
     to: &mut T,
     overlay: &S::Peer,
@@ -138,7 +141,7 @@ fn index_unplaced<S: Space, T: Tables<S>>(
 ) -> Result<(), T::Error> {
     let mut last = None;
     while let Some(address) = to.next_chunk(last)? {
-        if is_in_gap(&address) && to.place(&address)?.is_none() {
+        if is_in_gap(&address) && to.place(&address)?.is_none() && !to.has_tombstone(&address)? {
             enter(to, S::bin(overlay, &address), &address)?;
         }
         last = Some(address);

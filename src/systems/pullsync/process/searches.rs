@@ -6,6 +6,7 @@ use crate::error::{Reason, StoreError};
 use crate::message::Message;
 use crate::space::{Chunk, Space};
 use crate::store::Mode;
+use crate::version::without_deleted;
 
 /// The search of the peer on one connection.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -164,6 +165,7 @@ impl<S: Space, T: Store<S>> Step<'_, S, T> {
 
     /// Stores chunks through the node, which wakes the handlers that wait for them.
     fn store_found(&mut self, chunks: Vec<Chunk<S>>) -> Result<(), StoreError> {
+        let chunks = without_deleted(&*self.store, &chunks)?;
         if chunks.is_empty() {
             return Ok(());
         }

@@ -11,7 +11,7 @@ use crate::interval::IntervalSet;
 use crate::limits::EPOCHS;
 use crate::space::{Batches, Chunk, Space};
 use crate::store::{Mode, Placed};
-use crate::version::Version;
+use crate::version::{Tombstone, Version};
 
 /// Begins the epoch `id`, which must be random. No peer may be served before (spec 3.2).
 pub fn begin_epoch<S: Space, T: Tables<S>>(
@@ -94,6 +94,7 @@ pub fn put<S: Space, T: Tables<S>>(
         if !exists {
             tables.insert_version(&version)?;
             if mode != Mode::Cache {
+                tables.set_tombstone(address, None)?;
                 bin_id = Some(enter(tables, bin, address)?);
             }
             has_changed = true;
@@ -149,8 +150,26 @@ pub(super) fn enter<S: Space, T: Tables<S>>(
     Ok(id)
 }
 
-/// Implements [`Storage::delete`](crate::Storage::delete). A chunk that no repair has restored stops counting as lost.
+/// Implements [`Storage::delete`](crate::Storage::delete).
 pub fn delete<S: Space, T: Tables<S>>(
+    tables: &mut T,
+    address: &S::Address,
+) -> Result<Done<bool>, T::Error> {
+    if let Some(version) = tables.version(address)? {
+        // Only a cached copy can have a tombstone, and that one describes the version that peers know.
+        if !tables.has_tombstone(address)? {
+            tables.set_tombstone(address, Some(Tombstone::of(&version)))?;
+        }
+        // A running repair still lists the chunks that it has restored, and would end by reporting this one as lost.
+        if tables.loss_record(LossRecord::Repairing)?.is_some() {
+            tables.remove_lost(address)?;
+        }
+    }
+    evict(tables, address)
+}
+
+/// Implements [`Storage::evict`](crate::Storage::evict). A chunk that no repair has restored stops counting as lost.
+pub fn evict<S: Space, T: Tables<S>>(
     tables: &mut T,
     address: &S::Address,
 ) -> Result<Done<bool>, T::Error> {

@@ -3,7 +3,7 @@
 use crate::epoch::Epoch;
 use crate::interval::IntervalSet;
 use crate::space::{Batches, Space};
-use crate::version::Version;
+use crate::version::{Tombstone, Version};
 
 /// A bin and a bin ID.
 pub type Place = (u8, u64);
@@ -87,6 +87,13 @@ pub trait Tables<S: Space>: Losses<S> {
     /// Sets or removes the mark that allows a chunk's eviction, and returns whether the address had it. A chunk without
     /// the mark counts as an upload, so those of earlier formats and those whose mark is lost to damage are safe.
     fn set_evictable(&mut self, address: &S::Address, is_set: bool) -> Result<bool, Self::Error>;
+    fn has_tombstone(&mut self, address: &S::Address) -> Result<bool, Self::Error>;
+    /// Sets or removes the tombstone of an address.
+    fn set_tombstone(
+        &mut self,
+        address: &S::Address,
+        tombstone: Option<Tombstone<S>>,
+    ) -> Result<(), Self::Error>;
 
     fn place(&mut self, address: &S::Address) -> Result<Option<Place>, Self::Error>;
     fn has_entry(&mut self, place: Place) -> Result<bool, Self::Error>;

@@ -49,7 +49,8 @@ pub(super) fn reader(op: &str) -> Option<Read> {
         "chunk_delete" => |args, _| {
             let address = address(args, "address")?;
             call(move |node| {
-                let existed = node.disk.delete(&address).map_err(code::store)?;
+                // In a trace, a deletion is upstream's garbage collection, which leaves no tombstone.
+                let existed = node.disk.evict(&address).map_err(code::store)?;
                 Ok(Answer::Returns(json!({ "existed": existed })))
             })
         },

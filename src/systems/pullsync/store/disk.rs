@@ -13,7 +13,7 @@ use crate::limits::EPOCHS;
 use crate::process::Store;
 use crate::process::repair::{Candidate, LostChunks, Missing};
 use crate::space::{Chunk, Space};
-use crate::version::Version;
+use crate::version::{Tombstone, Version};
 
 /// A node's storage as an in-memory value, which never fails. O(log n) per chunk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -28,6 +28,8 @@ pub struct Disk<S: Space> {
     /// The chunks that were uploaded to this node.
     #[serde(skip_serializing_if = "SortedMap::is_empty")]
     uploads: SortedSet<S::Address>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    tombstones: SortedMap<S::Address, Tombstone<S>>,
     /// The pull index: chunk addresses by bin and bin ID. Each entry has its data in `chunks`, and an ID no higher than
     /// its bin's counter.
     index: SortedMap<(u8, u64), S::Address>,
@@ -50,6 +52,7 @@ impl<S: Space> Disk<S> {
             chunks: SortedMap::new(),
             stamps: SortedMap::new(),
             uploads: SortedSet::new(),
+            tombstones: SortedMap::new(),
             index: SortedMap::new(),
             places: SortedMap::new(),
             counters: SortedMap::new(),
@@ -71,6 +74,9 @@ impl<S: Space> Disk<S> {
                 self.place_all(*mode, chunks);
             }
             Write::Delete { address } => {
+                self.bury(address);
+            }
+            Write::Evict { address } => {
                 self.remove(address);
             }
             Write::SetIntervals { peer, bin, set } => {
@@ -127,6 +133,16 @@ impl<S: Space> Disk<S> {
             Some(id) => self.met.insert(peer, id),
             None => self.met.remove(&peer),
         };
+    }
+
+    /// Replaces a chunk by its tombstone, and returns whether it existed.
+    pub(super) fn bury(&mut self, address: &S::Address) -> bool {
+        if let Some(version) = self.version(address)
+            && !self.tombstones.contains(address)
+        {
+            self.tombstones.insert(*address, Tombstone::of(&version));
+        }
+        self.remove(address)
     }
 
     /// Removes a chunk, and returns whether it existed.
@@ -198,6 +214,7 @@ impl<S: Space> Disk<S> {
         if !exists {
             self.insert(version);
             if mode != Mode::Cache {
+                self.tombstones.remove(&address);
                 self.enter(bin, address);
             }
         } else if let Some(place) = former
@@ -294,8 +311,16 @@ impl<S: Space> Storage<S> for Disk<S> {
         Ok(self.stamps.get(address).cloned().unwrap_or_default())
     }
 
-    fn delete(&mut self, address: &S::Address) -> Result<bool, StoreError> {
+    fn evict(&mut self, address: &S::Address) -> Result<bool, StoreError> {
         Ok(self.remove(address))
+    }
+
+    fn delete(&mut self, address: &S::Address) -> Result<bool, StoreError> {
+        Ok(self.bury(address))
+    }
+
+    fn tombstone(&self, address: &S::Address) -> Result<Option<Tombstone<S>>, StoreError> {
+        Ok(self.tombstones.get(address).cloned())
     }
 
     fn intervals(&self, peer: &S::Peer, bin: u8) -> Result<Option<IntervalSet>, StoreError> {

@@ -13,7 +13,7 @@ use super::epoch::Epoch;
 use super::error::StoreError;
 use super::interval::IntervalSet;
 use super::space::{Chunk, Space};
-pub use super::version::{Version, delivery_of, fingerprints, has_offered};
+pub use super::version::{Tombstone, Version, delivery_of, fingerprints, has_offered};
 
 /// The origin of a chunk being stored, which determines whether it is indexed (spec 3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -79,11 +79,17 @@ pub trait Storage<S: Space> {
 
     /// Stores chunks, and returns their placements in order. Except in cache mode, a chunk that is not yet indexed gets
     /// the next ID of its bin. An indexed one is merged with its stored version, and then gets the next ID if peers must
-    /// see it again (spec 3.4).
+    /// see it again (spec 3.4). An indexed chunk has no tombstone.
     fn put(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError>;
 
     /// Removes a chunk's data and index entry, and returns whether it existed. Its ID is never reused.
+    fn evict(&mut self, address: &S::Address) -> Result<bool, StoreError>;
+
+    /// Like [`Storage::evict`], but leaves a tombstone of the chunk, unless its address already has one (spec 3.6).
     fn delete(&mut self, address: &S::Address) -> Result<bool, StoreError>;
+
+    /// Returns the tombstone of an address that was deleted, and has not been indexed since.
+    fn tombstone(&self, address: &S::Address) -> Result<Option<Tombstone<S>>, StoreError>;
 
     /// Returns the interval set of a peer's bin, if there is one.
     fn intervals(&self, peer: &S::Peer, bin: u8) -> Result<Option<IntervalSet>, StoreError>;
@@ -131,8 +137,10 @@ pub enum Write<S: Space> {
         /// The chunks that change the storage, in the order in which they get IDs.
         chunks: Vec<Chunk<S>>,
     },
-    /// A chunk is deleted.
+    /// A chunk is deleted, and leaves a tombstone.
     Delete { address: S::Address },
+    /// A chunk is removed without a tombstone.
+    Evict { address: S::Address },
     /// An interval set is replaced.
     SetIntervals {
         /// The peer whose bin IDs the set covers.

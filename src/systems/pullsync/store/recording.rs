@@ -5,7 +5,7 @@ use std::cell::Cell;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use super::{Disk, Mode, Placed, Scan, Storage, Write};
+use super::{Disk, Mode, Placed, Scan, Storage, Tombstone, Write};
 use crate::epoch::Epoch;
 use crate::error::StoreError;
 use crate::interval::IntervalSet;
@@ -97,8 +97,20 @@ impl<S: Space> Storage<S> for Recording<'_, S> {
         Ok(placed.into_iter().map(|(placed, _)| placed).collect())
     }
 
-    fn delete(&mut self, address: &S::Address) -> Result<bool, StoreError> {
+    fn evict(&mut self, address: &S::Address) -> Result<bool, StoreError> {
         let existed = self.disk.remove(address);
+        if existed {
+            self.writes.push(Write::Evict { address: *address });
+        }
+        Ok(existed)
+    }
+
+    fn tombstone(&self, address: &S::Address) -> Result<Option<Tombstone<S>>, StoreError> {
+        self.disk.tombstone(address)
+    }
+
+    fn delete(&mut self, address: &S::Address) -> Result<bool, StoreError> {
+        let existed = self.disk.bury(address);
         if existed {
             self.writes.push(Write::Delete { address: *address });
         }
