@@ -26,7 +26,7 @@ mod trace_file;
 pub use cluster::{ClusterError, ClusterName};
 pub use counter::{
     Applied, CallError, CommitError, CounterTables, Durability, Offline, OpenError, SharedCounter,
-    SharedWriter,
+    SharedHandle, SharedLocalHandle, SharedWriter,
 };
 pub use database::Database;
 pub use database::schema::{Flaw, Schema};

@@ -1,8 +1,11 @@
 //! Group commits and periodic commits of a shared counter, and their errors.
 
+use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, compiler_fence};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -12,6 +15,7 @@ use thiserror::Error;
 
 use super::engine::Engine;
 use super::failure::CallError;
+use super::shared::Durability;
 use super::signals::Signals;
 use crate::threads::locked;
 
@@ -109,6 +113,57 @@ pub(super) type WriteTotals = Box<dyn Fn(&[Counted]) -> Result<(), CommitError> 
 
 /// A group commit of the in-memory counts, which also writes the staged amounts.
 pub(super) type Commit = GroupCommit<CommitError, WriteTotals>;
+
+/// Commits the count of a handle or a writer before its call returns, if no later commit may be relied on. That is so
+/// with [`Durability::EachIncrement`](super::Durability::EachIncrement), and once the counter begins to close.
+pub(super) struct Committer {
+    is_due: AtomicBool,
+    /// `None` once the counter is closed, so that an idle handle does not keep the file open.
+    commit: RwLock<Option<Arc<Commit>>>,
+}
+
+impl Committer {
+    pub(super) fn new(commit: &Arc<Commit>, durability: Durability) -> Arc<Self> {
+        Arc::new(Self {
+            is_due: AtomicBool::new(durability == Durability::EachIncrement),
+            commit: RwLock::new(Some(Arc::clone(commit))),
+        })
+    }
+
+    /// Call it after each count. A check before the count could pass just before a close takes the last totals.
+    #[inline]
+    pub(super) fn commit_if_due(&self) -> Result<(), CommitError> {
+        // A real fence would cost more than the count, so the processor may still delay its store for an instant.
+        compiler_fence(SeqCst);
+        if self.is_due.load(SeqCst) {
+            return self.commit();
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn commit(&self) -> Result<(), CommitError> {
+        let commit = self.commit.read().unwrap_or_else(PoisonError::into_inner);
+        let closed = || CommitError::failed(CallError::Closed);
+        commit.as_ref().ok_or_else(closed)?.wait()
+    }
+
+    /// Makes every further count wait for a commit. Call it before the last commit of the counter.
+    pub(super) fn begin_close(&self) {
+        self.is_due.store(true, SeqCst);
+    }
+
+    /// Waits for the commits in progress, and makes further ones fail.
+    pub(super) fn end_close(&self) {
+        *self.commit.write().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+}
+
+impl fmt::Debug for Committer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Committer").finish_non_exhaustive()
+    }
+}
 
 type FailureHandler = Box<dyn Fn(&CallError) + Send + Sync>;
 

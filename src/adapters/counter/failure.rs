@@ -43,6 +43,9 @@ pub enum CallError {
         "not applied: the counter was stopped by an earlier failure of its database, or closed"
     )]
     Stopped,
+    /// The counter was closed before a count could be committed.
+    #[error("the counter is closed; stop counting before you close or drop it")]
+    Closed,
     /// Another process wrote under the generation that this counter resumed, for example because the whole machine was
     /// restored with its memory.
     #[error(

@@ -8,6 +8,7 @@ mod engine;
 mod failure;
 mod fold;
 mod generation;
+mod handle;
 mod memory;
 mod migration;
 mod node;
@@ -23,6 +24,7 @@ mod writer;
 pub use commit::CommitError;
 pub use concord_counter::process::{Cursor, Page};
 pub use failure::{Applied, CallError, OpenError};
+pub use handle::{SharedHandle, SharedLocalHandle};
 pub use node::{
     Config, Event, Limits, Node, NodeError, Options, PostError, Posts, RequestError, Requests,
     Status, Traffic,

@@ -10,14 +10,15 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use concord_counter::process::{Flush, Options, Process, Staging, SyncPolicy};
-use concord_counter::shell::{GroupCommit, Handle, Live, LocalHandle, Reader};
+use concord_counter::shell::{GroupCommit, Live, Reader};
 use concord_counter::transfer::{Config, Entries};
 use concord_counter::{DataKey, Direction, Generation};
 
-use super::commit::{self, Commit, CommitError, Timer, WriteTotals};
+use super::commit::{self, Commit, CommitError, Committer, Timer, WriteTotals};
 use super::engine::Engine;
 use super::failure::{CallError, OpenError};
 use super::generation::{self, fit};
+use super::handle::{SharedHandle, SharedLocalHandle};
 use super::memory::Memory;
 use super::migration::migrate;
 use super::publication::Publication;
@@ -79,6 +80,7 @@ pub struct SharedCounter {
     engine: Arc<Mutex<Engine>>,
     pub(super) signals: Arc<Signals>,
     commit: Arc<Commit>,
+    pub(super) committer: Arc<Committer>,
     pub(super) durability: Durability,
     pub(super) timer: Option<Timer>,
     /// The error of the first failed commit, which later commits repeat.
@@ -209,6 +211,7 @@ impl SharedCounter {
             staging,
             engine,
             signals,
+            committer: Committer::new(&commit, durability),
             commit,
             durability,
             timer,
@@ -255,42 +258,48 @@ impl SharedCounter {
 
     /// Returns a writer with which one thread counts by key.
     pub fn writer(&self) -> SharedWriter {
-        let waits = self.durability == Durability::EachIncrement;
+        // A writer that commits each count needs no open counter, so it gets a committer that is never closed.
+        let committer = match self.durability {
+            Durability::EachIncrement => Committer::new(&self.commit, self.durability),
+            Durability::Every(_) | Durability::OnDemand => Arc::clone(&self.committer),
+        };
         SharedWriter {
             writer: self.staging.live().writer(),
-            commit: waits.then(|| Arc::clone(&self.commit)),
+            committer,
             alerts: Arc::clone(&self.staging.alerts),
             live: self.staging.live().clone(),
             engine: Arc::downgrade(&self.engine),
         }
     }
 
-    /// Returns a handle with which one thread counts one direction of a counter, at the cost of one atomic addition. It
-    /// never waits for a commit: with [`Durability::EachIncrement`], call [`SharedCounter::commit`].
+    /// Returns a handle with which one thread counts one direction of a counter, without looking up its key. Its
+    /// counts are as durable as the counter's [`Durability`] says.
     ///
-    /// A handle cannot fail, so it acknowledges nothing. It counts in memory even after the counter has stopped, and a
-    /// sub-counter that it would overflow saturates. Before you acknowledge its counts, check the result of
-    /// [`SharedCounter::commit`], or at least [`SharedCounter::is_stopped`].
+    /// A handle refuses no count. It counts in memory even after the counter has stopped, which the next commit
+    /// reports, and a sub-counter that it would overflow saturates.
     ///
     /// A handle also counts while a node repairs its store, but its value may then lack the lost counts.
     ///
     /// # Panics
     /// If the key is not in normal form, or cannot be loaded from the database. Check a key that comes from a user with
     /// [`DataKey::parse`] first.
-    pub fn handle(&self, key: &str, direction: Direction) -> Handle {
+    pub fn handle(&self, key: &str, direction: Direction) -> SharedHandle {
         self.know(key).unwrap_or_else(|error| panic!("{error}"));
-        self.staging.live().handle(&DataKey::new(key), direction)
+        let handle = self.staging.live().handle(&DataKey::new(key), direction);
+        let committer = Arc::clone(&self.committer);
+        SharedHandle { handle, committer }
     }
 
     /// Like [`SharedCounter::handle`], but several times faster, for a handle that no other thread shares.
     ///
     /// # Panics
     /// As [`SharedCounter::handle`].
-    pub fn local_handle(&self, key: &str, direction: Direction) -> LocalHandle {
+    pub fn local_handle(&self, key: &str, direction: Direction) -> SharedLocalHandle {
         self.know(key).unwrap_or_else(|error| panic!("{error}"));
-        self.staging
-            .live()
-            .local_handle(&DataKey::new(key), direction)
+        let live = self.staging.live();
+        let handle = live.local_handle(&DataKey::new(key), direction);
+        let committer = Arc::clone(&self.committer);
+        SharedLocalHandle { handle, committer }
     }
 
     /// Returns a reader for one counter, which avoids the key lookup on each read.
@@ -380,21 +389,27 @@ impl SharedCounter {
     }
 
     /// Commits pending counts and releases the file (CTR-15). A [`SharedWriter`] that waits for commits keeps the file
-    /// open, and still commits. Other writers fail once this has returned, and later counts of handles are never committed.
+    /// open, and still commits. Other writers fail once this has returned, and handles panic. A count that is
+    /// concurrent with the close is either committed, or fails in the same way.
     ///
     /// # Errors
     /// If the last counts could not be committed.
     pub fn close(mut self) -> Result<(), CommitError> {
+        self.commit_last_counts()
+    }
+
+    fn commit_last_counts(&mut self) -> Result<(), CommitError> {
+        self.committer.begin_close();
         self.timer = None;
+        self.committer.end_close();
         self.commit.wait()
     }
 }
 
 impl Drop for SharedCounter {
     fn drop(&mut self) {
-        self.timer = None;
         // Callers that need the error use `close`.
-        let _ = self.commit.wait();
+        let _ = self.commit_last_counts();
     }
 }
 

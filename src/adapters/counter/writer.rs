@@ -7,7 +7,7 @@ use concord_counter::process::Alerts;
 use concord_counter::shell::{Live, Writer};
 use concord_counter::{DataKey, Direction};
 
-use super::commit::{Commit, CommitError};
+use super::commit::{CommitError, Committer};
 use super::engine::Engine;
 use super::failure::CallError;
 use crate::threads::locked;
@@ -15,8 +15,7 @@ use crate::threads::locked;
 /// A handle with which one thread increments and decrements counters by key.
 pub struct SharedWriter {
     pub(super) writer: Writer,
-    /// The commit to wait for; set only with [`Durability::EachIncrement`](super::Durability::EachIncrement).
-    pub(super) commit: Option<Arc<Commit>>,
+    pub(super) committer: Arc<Committer>,
     pub(super) alerts: Arc<Alerts>,
     pub(super) live: Live,
     /// Weak, so that only a writer that waits for commits keeps the file open.
@@ -34,13 +33,13 @@ impl SharedWriter {
     ///
     /// # Errors
     /// If the key is not [in normal form](DataKey::parse), the counter has stopped or the count would overflow; nothing
-    /// is counted then. Also if the commit fails, under [`Durability::EachIncrement`](super::Durability::EachIncrement).
-    /// That increment is still counted, and must not be repeated while the counter is open.
+    /// is counted then. Also if the commit fails, under [`Durability::EachIncrement`](super::Durability::EachIncrement)
+    /// or during a close. That increment is still counted, and must not be repeated while the counter is open.
     /// [`CommitError::is_counted`] distinguishes the two.
     pub fn increment(&mut self, key: &str) -> Result<(), CommitError> {
         self.count(Direction::Incr, key)
             .map_err(CommitError::refused)?;
-        self.wait()
+        self.committer.commit_if_due()
     }
 
     /// Decrements a counter by one (CTR-8).
@@ -50,7 +49,7 @@ impl SharedWriter {
     pub fn decrement(&mut self, key: &str) -> Result<(), CommitError> {
         self.count(Direction::Decr, key)
             .map_err(CommitError::refused)?;
-        self.wait()
+        self.committer.commit_if_due()
     }
 
     /// Counts one, without waiting for a commit.
@@ -82,9 +81,5 @@ impl SharedWriter {
         let mut engine = locked(&engine);
         engine.admit(&sum, 1)?;
         Ok(engine.stage(&sum, 1)?)
-    }
-
-    fn wait(&self) -> Result<(), CommitError> {
-        self.commit.as_ref().map_or(Ok(()), |commit| commit.wait())
     }
 }

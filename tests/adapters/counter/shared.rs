@@ -45,6 +45,16 @@ fn returned_increments_are_durable_and_threads_share_syncs() {
 }
 
 #[test]
+fn counts_of_handles_are_durable_when_they_return() {
+    let disk = Watched::new();
+    let counter = disk.open(1, Durability::EachIncrement);
+    counter.handle(KEY, Direction::Incr).add_one();
+    assert_eq!(disk.durable(), 1);
+    counter.local_handle(KEY, Direction::Decr).add_one();
+    assert_eq!(disk.durable(), 2);
+}
+
+#[test]
 fn on_demand_durability_syncs_only_on_commit() {
     let disk = Watched::new();
     let counter = disk.open(1, Durability::OnDemand);

@@ -4,6 +4,7 @@
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::thread;
 use std::time::Duration;
 
 use common::served::until;
@@ -41,6 +42,38 @@ fn writer_that_outlives_its_counter_commits_or_fails() {
 }
 
 #[test]
+fn handle_that_outlives_its_counter_panics_and_releases_the_file() {
+    let folder = tempfile::tempdir().unwrap();
+    for durability in [Durability::EachIncrement, Durability::OnDemand] {
+        let open = || SharedCounter::open(folder.path().join("a"), "a", Offline, durability);
+        let counter = open().unwrap();
+        let handle = counter.handle("k", Direction::Incr);
+        let mut local = counter.local_handle("k", Direction::Incr);
+        counter.close().unwrap();
+        assert!(catch_unwind(AssertUnwindSafe(|| handle.add_one())).is_err());
+        assert!(catch_unwind(AssertUnwindSafe(|| local.add_one())).is_err());
+        assert_eq!(open().unwrap().read("k"), 0);
+    }
+}
+
+#[test]
+fn count_during_a_close_is_committed_or_fails() {
+    let disk = Watched::new();
+    let counter = disk.open(1, Durability::OnDemand);
+    let mut writer = counter.writer();
+    let counting = thread::spawn(move || {
+        let successes = std::iter::from_fn(|| writer.increment("k").ok());
+        successes.count() as u64
+    });
+    while counter.read("k") == 0 {
+        thread::yield_now();
+    }
+    counter.close().unwrap();
+    let acknowledged = counting.join().unwrap();
+    assert!(disk.durable() >= acknowledged);
+}
+
+#[test]
 fn writers_refuse_counts_after_a_failed_commit() {
     let every = Durability::Every(Duration::from_millis(1));
     for durability in [Durability::EachIncrement, every, Durability::OnDemand] {
@@ -61,7 +94,8 @@ fn writers_refuse_counts_after_a_failed_commit() {
             assert!(!refusal.is_counted() && matches!(refusal.reason(), CallError::Stopped));
         }
         assert_eq!(counter.read("k"), 1);
-        handle.add_one();
+        let has_panicked = catch_unwind(AssertUnwindSafe(|| handle.add_one())).is_err();
+        assert_eq!(has_panicked, durability == Durability::EachIncrement);
         let error = counter.commit().unwrap_err();
         assert!(matches!(error.reason(), CallError::Database { .. }));
     }

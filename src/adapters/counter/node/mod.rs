@@ -399,6 +399,8 @@ impl Node {
     /// If the last counts could not be committed.
     pub fn shutdown(self) -> Result<(), CommitError> {
         let Self { shared, timer, .. } = self;
+        // Handles and writers can outlive the node, and the process may exit without another commit.
+        shared.counter.committer.begin_close();
         // Commit while the peers are still connected.
         let committed = shared.counter.commit();
         shared.drain();
@@ -426,8 +428,10 @@ impl Shared {
     /// Lets time pass for the replica, until the node stops.
     fn run_timer(&self) -> Result<(), CallError> {
         while self.stop.pause(self.limits.tick) {
-            self.counter.locked().ensure_running()?;
-            self.counter.locked().replica.elapse(self.limits.tick);
+            let mut engine = self.counter.locked();
+            engine.ensure_running()?;
+            engine.replica.elapse(self.limits.tick);
+            drop(engine);
             // A sender notices a break late, and only then begins to wait for the next connection.
             self.reassembly
                 .expire(2 * self.limits.connections.timeouts.idle);
