@@ -10,6 +10,8 @@ use super::storage::Storage;
 pub(super) struct Engine {
     pub(super) process: Process<Storage>,
     pub(super) publication: Publication,
+    /// Whether the replica has been complete at a tick of its node's timer.
+    pub(super) has_caught_up: bool,
 }
 
 impl Deref for Engine {

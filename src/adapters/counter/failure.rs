@@ -64,6 +64,12 @@ pub enum CallError {
          or restart with --accept-loss to serve the intact counts; nothing was changed"
     )]
     Repairing,
+    /// The action to remove is known from a store of an earlier release, which may be an outdated backup (CTR-48).
+    #[error(
+        "release 0.1.4 or earlier recorded this action, and may have taken it back since; try again once the node has \
+         caught up with all its peers; nothing was changed"
+    )]
+    CatchingUp,
     /// The key is not in normal form (CTR-2).
     #[error(transparent)]
     Key(#[from] KeyError),

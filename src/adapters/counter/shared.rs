@@ -188,6 +188,7 @@ impl SharedCounter {
         let engine = Arc::new(Mutex::new(Engine {
             process,
             publication: Publication::new(),
+            has_caught_up: false,
         }));
         let writing = Arc::clone(&engine);
         let writing_signals = Arc::clone(&signals);

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
+use std::net::TcpListener;
 use std::process::Command;
 
 use common::served::{Node, until};
@@ -95,6 +96,11 @@ impl Pair {
     fn ask(&mut self, node: usize, op: &str, args: Value) -> Value {
         self.nodes[node].ask(op, &args)
     }
+
+    fn refusal(&mut self, node: usize, op: &str, args: &Value) -> Value {
+        self.nodes[node].tell(op, args);
+        self.nodes[node].hear()["fails"].clone()
+    }
 }
 
 fn stats(likes: u64, replies: u64, retweets: u64, views: u64) -> Value {
@@ -108,7 +114,7 @@ fn post_statistics_include_counts_of_all_nodes() {
     assert_eq!(pair.ask(0, "like", like("u1")), 1);
     assert_eq!(pair.ask(0, "like", like("u1")), 1, "once for each user");
     assert_eq!(pair.ask(0, "like", like("u2")), 2);
-    assert_eq!(pair.ask(0, "unlike", like("u3")), 2, "u3 never liked it");
+    assert_eq!(pair.refusal(0, "unlike", &like("u3")), "not_found");
     assert_eq!(pair.ask(0, "unlike", like("u1")), 1);
     let retweet = json!({"tweet": "t1", "author": "u9", "by": "u1"});
     assert_eq!(pair.ask(0, "retweet", retweet), "t1");
@@ -134,10 +140,8 @@ fn post_statistics_include_counts_of_all_nodes() {
     pair.nodes.insert(0, node);
     assert_eq!(pair.ask(0, "like", like("u2")), 2);
     pair.ask(0, "delete_reply", reply.clone());
-    pair.nodes[0].tell("delete_reply", &reply);
-    assert_eq!(pair.nodes[0].hear()["fails"], "not_found");
-    pair.nodes[0].tell("like", &like(""));
-    assert_eq!(pair.nodes[0].hear()["fails"], "empty_user_id");
+    assert_eq!(pair.refusal(0, "delete_reply", &reply), "not_found");
+    assert_eq!(pair.refusal(0, "like", &like("")), "empty_user_id");
     assert_eq!(pair.ask(0, "tweet_stats", tweet), stats(2, 0, 1, 2));
     pair.close();
 }
@@ -152,8 +156,7 @@ fn action_with_an_empty_id_is_refused_like_its_removal() {
         ("retweet", retweet("", "u"), "empty_tweet_or_user_id"),
         ("reply", reply, "empty_reply_ids"),
     ] {
-        pair.nodes[0].tell(op, &args);
-        assert_eq!(pair.nodes[0].hear()["fails"], error, "{op} {args}");
+        assert_eq!(pair.refusal(0, op, &args), error, "{op} {args}");
     }
     pair.await_stats(&stats(0, 0, 0, 0));
     pair.close();
@@ -228,9 +231,25 @@ fn likes_of_an_earlier_release_keep_their_counts_and_are_taken_back_anywhere() {
     restore("a");
     pair.restart(true);
     pair.await_stats(&stats(2, 0, 0, 0));
-    assert_eq!(pair.ask(0, "unlike", like("a2")), 2);
+    assert_eq!(pair.refusal(0, "unlike", &like("a2")), "not_found");
     assert_eq!(pair.ask(0, "like", like("a2")), 3);
     pair.close();
+}
+
+#[test]
+fn like_of_an_earlier_release_is_not_taken_back_before_the_node_has_caught_up() {
+    let mut pair = Pair::stopped();
+    let folder = pair.folder.path();
+    common::saved::unpack("counter/format6", folder);
+    std::fs::rename(folder.join("b.redb"), folder.join("b")).unwrap();
+    let silent_peer = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent_peer.local_addr().unwrap().to_string();
+    let (node, _) = pair.start("b", Some(&address));
+    pair.nodes.push(node);
+    let like = |user: &str| json!({"tweet": "t", "user": user});
+    assert_eq!(pair.refusal(0, "unlike", &like("b1")), "catching_up");
+    assert_eq!(pair.ask(0, "like", like("new")), 5);
+    assert_eq!(pair.ask(0, "unlike", like("new")), 4);
 }
 
 #[test]

@@ -99,6 +99,52 @@ fn recorded_duplicates_keep_their_counts_until_one_removal() {
     }
 }
 
+/// Returns the migrated backup of a store with the like, and a peer that knows of the like's later removal.
+fn outdated_backup() -> (Entries, Node) {
+    let mut a = earlier("a");
+    let backup = migrated(a.snapshot().unwrap(), "a");
+    a.stage(&(Decr, like().counter().clone()), 1).unwrap();
+    a.commit(&[], Flush::Synced).unwrap();
+    let mut peer = open("b");
+    peer.merge(a.snapshot().unwrap()).unwrap();
+    (backup, peer)
+}
+
+#[test]
+fn action_of_an_outdated_backup_is_not_taken_back_again() {
+    let (backup, mut peer) = outdated_backup();
+    let mut restored = open("c");
+    restored.merge(backup).unwrap();
+    restored.merge(peer.snapshot().unwrap()).unwrap();
+    assert!(restored.act(&like(), Decr).unwrap().is_empty());
+    for (direction, expected) in [(Incr, 1), (Decr, 0)] {
+        restored.act(&like(), direction).unwrap();
+        assert_eq!(likes(&mut restored), expected);
+    }
+}
+
+#[test]
+fn outdated_backup_does_not_hide_a_later_addition() {
+    let (backup, mut peer) = outdated_backup();
+    peer.act(&like(), Incr).unwrap();
+    peer.merge(backup).unwrap();
+    assert_eq!(likes(&mut peer), 1);
+}
+
+#[test]
+fn action_that_the_last_store_records_survives_an_outdated_backup() {
+    let (backup, mut peer) = outdated_backup();
+    let mut a = open("a");
+    a.merge(peer.snapshot().unwrap()).unwrap();
+    a.stage(&(Incr, like().counter().clone()), 1).unwrap();
+    a.commit(&[], Flush::Synced).unwrap();
+    peer.merge(migrated(a.snapshot().unwrap(), "a")).unwrap();
+    peer.merge(backup).unwrap();
+    assert_eq!(likes(&mut peer), 1);
+    peer.act(&like(), Decr).unwrap();
+    assert_eq!(likes(&mut peer), 0);
+}
+
 #[test]
 fn recorded_action_in_a_copy_of_its_store_is_taken_back_once() {
     let store = earlier("a").snapshot().unwrap();

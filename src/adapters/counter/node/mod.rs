@@ -431,6 +431,7 @@ impl Shared {
             let mut engine = self.counter.locked();
             engine.ensure_running()?;
             engine.replica.elapse(self.limits.tick);
+            engine.has_caught_up |= engine.replica.is_complete();
             drop(engine);
             // A sender notices a break late, and only then begins to wait for the next connection.
             self.reassembly

@@ -39,7 +39,7 @@ impl Posts {
     ///
     /// # Errors
     /// If the action is invalid, its count would overflow, the count that it returns is lost to damage, or the
-    /// store fails or has failed.
+    /// store fails or has failed. Also if it takes back an action that this node does not know to be live.
     pub fn act(&self, op: Op<Arc<str>>) -> Result<Returns<Arc<str>>, PostError> {
         let returned = self.stage(op)?;
         self.recorded.commit()?;
@@ -56,12 +56,12 @@ impl Posts {
             Op::Retweet { tweet, by, .. } => {
                 let by = by.ok_or(Failure::RetweetByUnknown)?;
                 refuse_empty(&[&tweet, &by], Failure::EmptyTweetOrUserId)?;
-                self.recorded.act(&retweet(&tweet, &by), Direction::Incr)?;
+                self.change(&retweet(&tweet, &by), Direction::Incr)?;
                 return Ok(Returns::Stored(tweet));
             }
             Op::Unretweet { tweet, by } => {
                 refuse_empty(&[&tweet, &by], Failure::EmptyTweetOrUserId)?;
-                self.remove(&retweet(&tweet, &by))?;
+                self.change(&retweet(&tweet, &by), Direction::Decr)?;
             }
             Op::Reply { root, parent, id } => {
                 let parent = parent.unwrap_or_default();
@@ -71,12 +71,11 @@ impl Posts {
                 if id == root {
                     return Err(Failure::TweetNotReply.into());
                 }
-                let reply = reply(&root, &id, &parent);
-                self.recorded.act(&reply, Direction::Incr)?;
+                self.change(&reply(&root, &id, &parent), Direction::Incr)?;
             }
             Op::DeleteReply { root, parent, id } => {
                 refuse_empty(&[&root, &parent, &id], Failure::EmptyReplyIds)?;
-                self.remove(&reply(&root, &id, &parent))?;
+                self.change(&reply(&root, &id, &parent), Direction::Decr)?;
             }
             Op::View { tweet } => {
                 refuse_empty(&[&tweet], Failure::EmptyTweetId)?;
@@ -101,12 +100,13 @@ impl Posts {
         // A refusal must precede the change.
         let readable = self.recorded.counter.ensure_readable(likes);
         readable.map_err(RequestError::Call)?;
-        self.recorded.act(&like, direction)?;
+        self.change(&like, direction)?;
         Ok(Returns::Count(self.recorded.read(likes)?))
     }
 
-    fn remove(&self, action: &Action) -> Result<(), PostError> {
-        if !self.recorded.act(action, Direction::Decr)? {
+    /// Adds or removes an action. A removal that changes nothing fails, because the action may yet arrive from a peer.
+    fn change(&self, action: &Action, direction: Direction) -> Result<(), PostError> {
+        if !self.recorded.act(action, direction)? {
             return Err(Failure::NotFound.into());
         }
         Ok(())

@@ -429,8 +429,8 @@ impl TracedCounter {
         let _between_transactions = self.counter.signals.exclude_transactions();
         Recorder::merge(self.trace.as_deref(), || {
             let mut engine = self.counter.locked();
-            if direction == Direction::Decr && engine.replica.refuses_removal(action) {
-                return Err(CallError::Repairing);
+            if direction == Direction::Decr {
+                admit_removal(&engine, action)?;
             }
             let changed = engine.act(action, direction)?;
             drop(engine);
@@ -439,7 +439,7 @@ impl TracedCounter {
             if self.trace.is_some() && has_changed {
                 self.counter.sync_log()?;
             }
-            Ok(changed)
+            Ok::<_, CallError>(changed)
         })?;
         Ok(has_changed)
     }
@@ -463,6 +463,18 @@ impl TracedCounter {
             None => self.counter.get(key),
         }
     }
+}
+
+/// Fails if a removal could miss a lost tag, or take back an action that only an outdated backup still has.
+fn admit_removal(engine: &Engine, action: &Action) -> Result<(), CallError> {
+    if engine.replica.refuses_removal(action) {
+        return Err(CallError::Repairing);
+    }
+    let has_caught_up = engine.has_caught_up || engine.replica.is_complete();
+    if !has_caught_up && engine.check(action.may_be_outdated(&engine.storage))? {
+        return Err(CallError::CatchingUp);
+    }
+    Ok(())
 }
 
 #[inline]

@@ -208,6 +208,7 @@ impl From<RequestError> for Failure {
             }
             RequestError::Call(CallError::Overflow) => Self::new("overflow", error),
             RequestError::Call(CallError::Repairing) => Self::new("repairing", error),
+            RequestError::Call(CallError::CatchingUp) => Self::new("catching_up", error),
             _ => Self::new("write_failed", error),
         }
     }

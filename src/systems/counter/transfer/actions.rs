@@ -8,6 +8,7 @@
 //! totals are functions of the tags, and only grow. Any number of nodes can therefore write them, and the action still
 //! counts once. Reads need not know of actions, and neither do the nodes of earlier releases.
 
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::ops::ControlFlow;
 
 use concord_merkle::key::escape;
@@ -25,10 +26,15 @@ const TAGS: &str = "/ACTIONS/";
 const SHARED: &str = "/00000000000000000000616374696f6e";
 
 /// Begins the adder of a *recorded* tag, which stands for an action that an earlier release has counted in a
-/// sub-counter of its own. The name of that node follows.
+/// sub-counter of its own. The name of that node follows. The total of a live one is the node's [`revision`] at the
+/// migration, or 0 if the migration did not note that.
 const RECORDED: char = '@';
 
-/// Follows an id in the count entry that takes back the counts of recorded tags. No escaped name ends like this.
+/// The priority of a recorded tag that came from an outdated backup. It is not live, and takes back no count, because
+/// the earlier release may have done that.
+const VOID: u64 = 4;
+
+/// Follows an id in the count entries that take back the counts of recorded tags. No escaped name ends like this.
 const REFUNDED: &str = "%";
 
 /// An action of a user, which counts once however often and wherever it is added.
@@ -102,7 +108,9 @@ impl Action {
         for actions in recorded.chunk_by(|one, other| one.counter == other.counter) {
             let recorder = recorder(table, &actions[0].counter, node)?;
             let adder = format!("{RECORDED}{recorder}");
-            tags.extend(actions.iter().map(|it| (it.tag(&adder), tag_version(1))));
+            let total = revision(table, &actions[0].counter, &recorder)?;
+            let version = Version { priority: 1, total };
+            tags.extend(actions.iter().map(|it| (it.tag(&adder), version)));
         }
         let mut missing = Entries::from_iter(tags);
         missing.retain_newer(&mut table::lookup(table, &missing)?.into_versions());
@@ -118,6 +126,16 @@ impl Action {
             }
         }
         Ok(missing)
+    }
+
+    /// Returns whether the action has a live recorded tag, which the entries of a peer could still show to be outdated.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn may_be_outdated<T: Table>(&self, table: &T) -> Result<bool, T::Error> {
+        let known = read(table, std::slice::from_ref(self))?;
+        let mut tags = self.tags_of_id(&known);
+        Ok(tags.any(|(key, _)| noted_revision(&known, key).is_some()))
     }
 
     /// Returns the action to which an entry belongs, if any.
@@ -143,8 +161,9 @@ impl Action {
         format!("{TAGS}{}{}/{adder}{SHARED}", self.id, self.counter.as_str())
     }
 
-    /// Returns the keys of the count entries: the additions, those that no longer count, and the refunded ones.
-    fn count_keys(&self) -> [String; 3] {
+    /// Returns the keys of the count entries: the additions, those that no longer count, the refunded ones, and the
+    /// refunds that are undone because their tags are [`VOID`]. Release 0.2.0 refunds those too.
+    fn count_keys(&self) -> [String; 4] {
         let key = |direction, suffix| {
             let prefix = keys::prefix(direction, &self.counter);
             format!("{prefix}{}{suffix}{SHARED}", self.id)
@@ -153,6 +172,7 @@ impl Action {
             key(Direction::Incr, ""),
             key(Direction::Decr, ""),
             key(Direction::Decr, REFUNDED),
+            key(Direction::Incr, REFUNDED),
         ]
     }
 
@@ -171,11 +191,11 @@ impl Action {
     }
 
     /// Returns the totals that the tags alone give the [count entries](Action::count_keys).
-    fn totals_by_tags(&self, known: &Entries) -> [u64; 3] {
-        let (mut additions, mut refunded) = (0_u64, 0);
+    fn totals_by_tags(&self, known: &Entries) -> [u64; 4] {
+        let (mut additions, mut refunded, mut voided) = (0_u64, 0, 0);
         let (mut has_live, mut has_live_recorded) = (false, false);
         for (key, priority) in self.tags(known) {
-            let adder = key.rsplit('/').nth(1).unwrap_or_default();
+            let adder = writer_of(key);
             if !adder.starts_with(RECORDED) {
                 additions = additions.saturating_add(priority.div_ceil(2));
                 has_live |= is_live(priority);
@@ -183,23 +203,24 @@ impl Action {
                 has_live_recorded = true;
             } else {
                 refunded += 1;
+                voided += u64::from(priority == VOID);
             }
         }
         // A refund can make the other tags count. It must then raise the first total, because the second cannot fall.
         let additions = additions.saturating_add(refunded);
         let counts = has_live && !has_live_recorded;
-        [additions, additions - u64::from(counts), refunded]
+        [additions, additions - u64::from(counts), refunded, voided]
     }
 
     /// Returns the count entries that follow from the `known` entries, and are newer than these.
     fn newer_counts(&self, known: &Entries) -> Vec<(String, Version)> {
         let keys = self.count_keys();
         let stored = keys.each_ref().map(|key| version_in(known, key).total);
-        let [added, cancelled, refunded] = self.totals_by_tags(known);
+        let [added, cancelled, refunded, voided] = self.totals_by_tags(known);
         // Each of the first two entries bounds the other. So the action counts 0 or 1 even if only one has arrived.
         let added = added.max(stored[0]).max(stored[1]);
         let cancelled = cancelled.max(added.saturating_sub(1));
-        let totals = keys.into_iter().zip([added, cancelled, refunded]);
+        let totals = keys.into_iter().zip([added, cancelled, refunded, voided]);
         let newer = totals.zip(stored).filter(|((_, new), old)| new > old);
         let version = |total| Version {
             priority: total,
@@ -210,7 +231,7 @@ impl Action {
 
     /// Returns the tags that change if the process `adder` adds this action, or removes it.
     fn changed_tags(&self, known: &Entries, adder: &str, direction: Direction) -> Entries {
-        let [added, cancelled, _] = self.count_keys().map(|key| version_in(known, &key).total);
+        let [added, cancelled, ..] = self.count_keys().map(|key| version_in(known, &key).total);
         let mut changed = Vec::new();
         if direction == Direction::Decr {
             let live = self.tags(known).filter(|(_, priority)| is_live(*priority));
@@ -266,9 +287,15 @@ impl Replica {
         let adder = format!("{}{}", self.config.generation, self.config.node);
         let mut changed = Entries::default();
         for action in &actions {
-            let tags = action.changed_tags(&known, &adder, direction);
-            changed.join(&tags);
+            let voided = voided_tags(table, &known, std::slice::from_ref(action))?;
             let mut after = known.clone();
+            after.join(&voided);
+            let tags = action.changed_tags(&after, &adder, direction);
+            if tags.is_empty() {
+                continue;
+            }
+            changed.join(&voided);
+            changed.join(&tags);
             after.join(&tags);
             changed.join(&action.newer_counts(&after).into_iter().collect());
         }
@@ -277,7 +304,7 @@ impl Replica {
     }
 }
 
-/// Adds the count entries that follow from a merge of `entries` to these, and returns the added ones. One merge writes
+/// Adds the entries that follow from a merge of `entries` to these, and returns the added ones. One merge writes
 /// both, so no crash and no reader finds a tag without its count.
 pub(super) fn add_implied<T: Table>(entries: &mut Entries, table: &T) -> Result<Entries, T::Error> {
     let implied = implied(table, entries)?;
@@ -287,7 +314,7 @@ pub(super) fn add_implied<T: Table>(entries: &mut Entries, table: &T) -> Result<
     Ok(implied)
 }
 
-/// Returns the count entries that follow from the table and `entries` together, and that both lack.
+/// Returns the void tags and count entries that follow from the table and `entries` together, and that both lack.
 fn implied<T: Table>(table: &T, entries: &Entries) -> Result<Entries, T::Error> {
     let actions = Vec::from_iter(entries.iter().filter_map(|(key, _)| Action::of_entry(key)));
     if actions.is_empty() {
@@ -295,8 +322,39 @@ fn implied<T: Table>(table: &T, entries: &Entries) -> Result<Entries, T::Error> 
     }
     let mut known = read(table, &actions)?;
     known.join(entries);
+    let voided = voided_tags(table, &known, &actions)?;
+    known.join(&voided);
     let counts = actions.iter().flat_map(|it| it.newer_counts(&known));
-    Ok(counts.collect())
+    let mut implied: Entries = counts.collect();
+    implied.join(&voided);
+    Ok(implied)
+}
+
+/// Returns the [`VOID`] versions of the live recorded tags of these actions that are outdated: their node has since
+/// taken back an action of their counter, and no entry says which.
+fn voided_tags<T: Table>(
+    table: &T,
+    known: &Entries,
+    actions: &[Action],
+) -> Result<Entries, T::Error> {
+    // A counter can have many actions, and each revision costs a search of the table.
+    let mut revisions = BTreeMap::new();
+    let mut voided = Vec::new();
+    for action in actions {
+        for (key, _) in action.tags(known) {
+            let Some((node, noted)) = noted_revision(known, key) else {
+                continue;
+            };
+            let current = match revisions.entry((&action.counter, node)) {
+                Entry::Occupied(entry) => *entry.get(),
+                Entry::Vacant(entry) => *entry.insert(revision(table, &action.counter, node)?),
+            };
+            if noted < current {
+                voided.push((key, tag_version(VOID)));
+            }
+        }
+    }
+    Ok(voided.into_iter().collect())
 }
 
 /// Returns the stored count entries of these actions, and the tags of their ids.
@@ -317,7 +375,7 @@ fn recorder<T: Table>(table: &T, counter: &DataKey, node: &str) -> Result<String
         match place(&prefix, key) {
             Place::Outside => return ControlFlow::Break(()),
             Place::Own if !is_shared(key) => {
-                let name = key.rsplit('/').nth(1).unwrap_or_default();
+                let name = writer_of(key);
                 if found.is_none() || name == node {
                     found = Some(name.to_owned());
                 }
@@ -327,6 +385,36 @@ fn recorder<T: Table>(table: &T, counter: &DataKey, node: &str) -> Result<String
         ControlFlow::Continue(())
     })?;
     Ok(found.unwrap_or_else(|| node.to_owned()))
+}
+
+/// Returns 1 more than the sum of a node's own decrements of a counter. An earlier release raised that sum whenever it
+/// deleted the record of an action, so records are outdated if their store had a lower revision.
+fn revision<T: Table>(table: &T, counter: &DataKey, node: &str) -> Result<u64, T::Error> {
+    let prefix = keys::prefix(Direction::Decr, counter);
+    let first = format!("{prefix}{node}/");
+    let mut revision = 1_u64;
+    table.scan(&first, &mut |key, version| {
+        if !key.starts_with(&first) {
+            return ControlFlow::Break(());
+        }
+        if matches!(place(&prefix, key), Place::Own) && !is_shared(key) {
+            revision = revision.saturating_add(version.total);
+        }
+        ControlFlow::Continue(())
+    })?;
+    Ok(revision)
+}
+
+/// Returns the node and the [`revision`] of a live recorded tag, if it has one.
+fn noted_revision<'a>(known: &Entries, tag: &'a str) -> Option<(&'a str, u64)> {
+    let node = writer_of(tag).strip_prefix(RECORDED)?;
+    let Version { priority, total } = version_in(known, tag);
+    (is_live(priority) && total > 0).then_some((node, total))
+}
+
+/// Returns the node of a sub-counter, or the adder of a tag.
+fn writer_of(key: &str) -> &str {
+    key.rsplit('/').nth(1).unwrap_or_default()
 }
 
 fn version_in(entries: &Entries, key: &str) -> Version {
