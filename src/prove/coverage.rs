@@ -21,14 +21,20 @@ const MAX_DEPTH: usize = 500;
 /// The methods of `std` whose results depend on the size of a type, which differs between the forms.
 const LAYOUT_DEPENDENT: &[&str] = &["capacity", "sort_unstable_by", "sort_unstable_by_key"];
 
-const UNCHECKED_OVERFLOW: &str = "this build has no overflow checks, so an overflow of `usize` or of a variable that only holds literals goes unnoticed";
+/// The methods through which a type gets further ones, whose names its module cannot know.
+const OPEN_ENDED: &[&str] = &["deref", "deref_mut", "next", "next_back", "start_bound"];
+
+/// The name of the omission for a module that was built without overflow checks.
+pub(crate) const NO_OVERFLOW_CHECKS: &str = "no_overflow_checks";
+
+const UNCHECKED_OVERFLOW: &str = "this build has no overflow checks, so an overflow of `usize` or of a variable that only holds literals would go unnoticed; set `overflow-checks = true` in its profile";
 
 /// The description of a provable module, which the attribute generates.
 pub struct Module {
     /// The name of each function that is not the method of a proof rule, and whether other modules can call it.
     pub functions: &'static [(&'static str, bool)],
-    /// The names of the structs and enums.
-    pub types: &'static [&'static str],
+    /// Each type that its callers cannot probe for outside methods, with the names that no such method can have.
+    pub reservations: &'static [(&'static str, &'static [&'static str])],
     /// The names after a dot or a path separator.
     pub called: &'static [&'static str],
     /// The restrictions that the text of the module adds to every proof that uses it.
@@ -38,9 +44,8 @@ pub struct Module {
     pub overflow: fn() -> u8,
 }
 
-/// A type, a member that it gets from a trait, whether the module has that member's body, and whether the native type
-/// also has an inherent member of this name.
-pub type Member = (&'static str, &'static str, bool, bool);
+/// A type, a method that it gets from a trait, and whether the native type also has an inherent member of this name.
+pub type Member = (&'static str, &'static str, bool);
 
 /// The names of the type `Self` and of a trait's method.
 type Method = (&'static str, &'static str);
@@ -133,10 +138,8 @@ fn short_name(path: &str) -> &str {
 pub(crate) struct Coverage {
     /// The reason why the native form does not run the proved code, if it does not.
     pub(crate) objection: Option<String>,
-    /// The queries that were not proved, and the destructors, which only the native form runs.
+    /// The queries that were not proved, and the code that may run differently in the native form.
     pub(crate) omissions: Vec<Omission>,
-    /// The warning about a module that was built without overflow checks.
-    pub(crate) warning: Option<&'static str>,
     /// The functions that can run, but are not proved.
     unproved: IndexSet<String>,
     /// The public functions that have run, but only with the arguments that their callers pass.
@@ -152,7 +155,12 @@ impl Coverage {
             for used in all {
                 coverage.add_functions(used, ptr::eq(used.module, own));
                 coverage.add_hidden(used, all);
+                coverage.add_unprobed(used.module, all);
                 coverage.add_assumptions(used.module);
+            }
+            if all.iter().any(|it| catch_panic(it.module.overflow).is_ok()) {
+                let omission = Omission::new(NO_OVERFLOW_CHECKS, UNCHECKED_OVERFLOW);
+                coverage.omissions.push(omission);
             }
         });
         coverage
@@ -169,15 +177,18 @@ impl Coverage {
         }
     }
 
-    /// Accounts for the inherent members that hide those of traits, or could do so.
+    /// Accounts for the inherent members that hide those of traits. A call that reaches one of a provable type does not compile.
     fn add_hidden(&mut self, used: &Used, all: &[Used]) {
-        for (owner, member, is_written, is_hidden) in (used.module.probes)() {
-            let is_called = all.iter().any(|it| it.module.called.contains(&member));
-            let method = (owner, member);
-            let has_run = all.iter().any(|it| it.dispatched.contains(&method));
-            if is_hidden && is_called && (has_run || !is_written) {
-                self.object(owner, member);
-            } else if is_hidden && is_written && owner != "Int" {
+        for (owner, member, _) in (used.module.probes)().into_iter().filter(|it| it.2) {
+            if owner == "Int" {
+                let is_called = all.iter().any(|it| it.module.called.contains(&member));
+                let has_run = all
+                    .iter()
+                    .any(|it| it.dispatched.contains(&(owner, member)));
+                if is_called && has_run {
+                    self.object("integers", member);
+                }
+            } else {
                 let name = format!("`{owner}::{member}` outside of the module");
                 self.unproved.insert(name);
                 if member == "drop" {
@@ -189,14 +200,26 @@ impl Coverage {
                 }
             }
         }
-        // The module of a type has probed only for the traits that it knows.
-        let foreign = used.dispatched.iter();
-        for &(owner, member) in foreign.filter(|it| !used.module.types.contains(&it.0)) {
-            if ["Map", "Set"].contains(&owner) && member == "iter" {
-                self.object(owner, member);
-            } else if all.iter().any(|it| it.module.types.contains(&owner)) {
-                let assumed = format!("no `impl {owner}` outside of its module defines `{member}`");
-                self.assumptions.insert(assumed);
+        for owner in ["Map", "Set"] {
+            if used.dispatched.contains(&(owner, "iter")) {
+                self.object("collections", "iter");
+            }
+        }
+    }
+
+    /// Accounts for the types that have reserved names, if the proof calls a method that they could not foresee.
+    fn add_unprobed(&mut self, module: &Module, all: &[Used]) {
+        for &(owner, reserved) in module.reservations {
+            let is_unforeseen = |name: &str| {
+                !reserved.contains(&name) || OPEN_ENDED.contains(&name) && all.len() > 1
+            };
+            let mut dispatched = all.iter().flat_map(|it| &it.dispatched);
+            if dispatched.any(|it| it.0 == owner && is_unforeseen(it.1)) {
+                let message = format!(
+                    "an `impl {owner}` outside of its module could hide a method that the proof calls; move the bounds of `{owner}` to its `impl` blocks"
+                );
+                let name = format!("unproved:{owner}");
+                self.omissions.push(Omission::new(name, message));
             }
         }
     }
@@ -204,9 +227,6 @@ impl Coverage {
     fn add_assumptions(&mut self, module: &Module) {
         let all = &mut self.assumptions;
         all.extend(module.assumptions.iter().map(|it| (*it).to_owned()));
-        if catch_panic(module.overflow).is_ok() {
-            self.warning = Some(UNCHECKED_OVERFLOW);
-        }
         for name in LAYOUT_DEPENDENT {
             if module.called.contains(name) && !defines(name) {
                 let assumed = format!("no result depends on how `std` implements `{name}`");
@@ -246,12 +266,8 @@ impl Coverage {
     }
 
     fn object(&mut self, owner: &str, member: &str) {
-        let place = match owner {
-            "Int" => "of the native integers".to_owned(),
-            _ => format!("of the native `{owner}`, from outside of the module,"),
-        };
         self.objection = Some(format!(
-            "an inherent `{member}` {place} hides the one that the proof covers; rename one of them"
+            "an inherent `{member}` of the native {owner} hides the one that the proof covers; rename yours"
         ));
     }
 }

@@ -4,7 +4,6 @@
 //! are terms of an SMT solver. A [`Proof`] derives the steps of an induction from that form, and has z3 or cvc5 decide
 //! them. `docs/use/code/prove.md` is the manual.
 
-mod accessor;
 mod collections;
 mod comparison;
 mod context;

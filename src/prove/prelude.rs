@@ -16,12 +16,19 @@ pub mod __prove {
     pub use crate::symbolic::int::literal;
     pub use crate::symbolic::lazy::{Lazy, copy};
     pub use crate::symbolic::map::joined;
+    pub use crate::symbolic::paths::iterate;
     pub use crate::text::*;
     pub use crate::value::Value;
     pub use concord_prove_macros::Unlinted;
+}
 
-    pub mod accessor {
-        pub use crate::accessor::*;
+/// The summary of the prelude, which has no declarations to append.
+#[doc(hidden)]
+pub mod __summary {
+    pub use concord_prove_macros::collect as append;
+
+    pub mod macros {
+        pub use concord_prove_macros::{Unlinted, collect};
     }
 }
 

@@ -7,12 +7,12 @@ use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::format::CORRECT;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::Limits;
-use concord_search::omission;
+use concord_search::omission::{self, Omission};
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 
 use crate::comparison::compare;
-use crate::coverage::Coverage;
+use crate::coverage::{Coverage, NO_OVERFLOW_CHECKS};
 use crate::execution::Execution;
 use crate::induction::{self, Conclusion};
 use crate::order::{self, Lawfulness};
@@ -253,8 +253,12 @@ impl<'a> Prover<'a> {
             omissions.extend(vacuity::check_progress(&program, &mut self.solver)?);
         }
         omission::allow(&mut omissions, &self.proof.allowed);
+        let is_unchecked = |it: &Omission| it.is_allowed && it.name == NO_OVERFLOW_CHECKS;
+        if omissions.iter().any(is_unchecked) {
+            let warning = "this build has no overflow checks";
+            report.warnings.push(warning.to_owned());
+        }
         report.omissions = omissions;
-        report.warnings.extend(coverage.warning.map(str::to_owned));
         let restrictions = &mut report.restrictions;
         if program.written.contains(&"precondition") {
             restrictions.push("clients respect `precondition`".to_owned());

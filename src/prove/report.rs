@@ -129,7 +129,7 @@ impl Report {
         &self.omissions
     }
 
-    /// Returns the warnings, such as a build without overflow checks, or a difference between the two forms.
+    /// Returns the warnings, such as an allowed build without overflow checks, or a difference between the two forms.
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.warnings

@@ -207,32 +207,6 @@ macro_rules! nested {
     };
 }
 
-nested!(hidden_derive, |ours, theirs| *ours = (*ours).max(theirs));
-
-impl hidden_derive::Inner {
-    fn max(self, other: Self) -> Self {
-        Self(self.0.max(other.0))
-    }
-}
-
-nested!(
-    hidden_method,
-    |ours, theirs| ours.join(theirs),
-    #[allow(dead_code, reason = "an inherent method hides it")]
-    pub trait Join: Copy + Ord {
-        fn join(&mut self, other: Self) {
-            *self = other.max(*self);
-        }
-    },
-    impl<T: Copy + Ord> Join for T {}
-);
-
-impl hidden_method::Inner {
-    fn join(&mut self, other: Self) {
-        self.0 = self.0.max(other.0);
-    }
-}
-
 nested!(
     hidden_by_std,
     |ours, theirs| ours.0 += ours.0.max(theirs.0).abs_diff(ours.0),
@@ -247,49 +221,38 @@ nested!(
     }
 );
 
-nested!(
-    hidden_target,
-    |ours, theirs| ours.0 = ours.saturating_add(theirs.0.saturating_sub(ours.0)),
-    use std::ops::Deref;,
-    impl Deref for Inner {
-        type Target = u64;
-
-        fn deref(&self) -> &u64 {
-            &self.0
-        }
-    }
-);
-
-impl hidden_target::Inner {
-    fn saturating_add(&self, other: u64) -> u64 {
-        self.0 + other
-    }
-}
-
 #[test]
 #[cfg(unix)]
-fn method_that_hides_a_proved_one_is_an_error() {
-    // Each hiding method is correct, so no comparison of results could notice it.
-    for (proof, part) in [
-        (
-            proof::<hidden_derive::Outer>(),
-            "`max` of the native `Inner`",
-        ),
-        (
-            proof::<hidden_method::Outer>(),
-            "`join` of the native `Inner`",
-        ),
-        (
-            proof::<hidden_by_std::Outer>(),
-            "`abs_diff` of the native integers",
-        ),
-        (
-            proof::<hidden_target::Outer>(),
-            "`saturating_add` of the native `Inner`",
-        ),
-    ] {
-        assert_contains(run_undecided(proof).error().unwrap(), part);
-    }
+fn method_of_the_integers_that_hides_a_proved_one_is_an_error() {
+    // The hiding method is correct, so no comparison of results could notice it.
+    let report = run_undecided(proof::<hidden_by_std::Outer>());
+    assert_contains(report.error().unwrap(), "`abs_diff` of the native integers");
+}
+
+#[provable]
+mod bounded {
+    use concord_prove::prelude::*;
+
+    pub trait Part {}
+    impl Part for u64 {}
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Whole<T: Part>(pub T);
+}
+
+nested!(
+    unprobed,
+    |ours, theirs| ours.0 = ours.0.max(Whole(theirs.0).part()),
+    use super::bounded::Whole;,
+    trait Split { fn part(&self) -> u64; },
+    impl Split for Whole<u64> { fn part(&self) -> u64 { self.0 } }
+);
+
+#[test]
+#[ignore = "needs z3"]
+fn method_that_neither_a_probe_nor_a_reservation_guards_is_an_omission() {
+    let report = proof::<unprobed::Outer>().run();
+    assert_report(&report, Verdict::Unknown, "unproved:Whole");
 }
 
 #[provable]
@@ -408,7 +371,6 @@ fn unchecked_assumptions_are_restrictions() {
     let report = inbox.allow("unproved:Items::drop").run();
     for part in [
         "the `serde` attributes of `Inbox` lose no data",
-        "no `impl Items` outside of its module defines `clear`",
         "no trait that is implemented elsewhere hides a proved method",
         "how `std` implements `capacity`",
     ] {
@@ -419,10 +381,11 @@ fn unchecked_assumptions_are_restrictions() {
 /// Stands for a provable module of a crate that is built without overflow checks.
 mod unchecked {
     use concord_prove::prelude::__prove::Module;
+    pub use concord_prove::prelude::__summary;
 
     static MODULE: Module = Module {
         functions: &[],
-        types: &[],
+        reservations: &[],
         called: &[],
         assumptions: &[],
         probes: Vec::new,
@@ -461,17 +424,16 @@ mod imports {
 #[test]
 #[ignore = "needs z3"]
 fn imported_modules_add_their_restrictions() {
-    let report = proof::<imports::Wrapper<u8>>().run();
-    assert_report(
-        &report,
-        Verdict::Proved,
-        "this build has no overflow checks",
-    );
+    let wrapper = proof::<imports::Wrapper<u8>>();
+    assert_report(&wrapper.run(), Verdict::Unknown, "no_overflow_checks");
+    let wrapper = wrapper.allow("no_overflow_checks");
+    let report = wrapper.run();
+    report.assert_proved();
     assert_contains(
         &report.to_string(),
         "not covered by this proof: `Cell::half`",
     );
-    let strict = proof::<imports::Wrapper<u8>>().strict().run();
+    let strict = wrapper.strict().run();
     assert_report(&strict, Verdict::Unknown, "allows no warning");
 }
 

@@ -194,11 +194,34 @@ mod slow {
         type Op = u64;
 
         fn update(&mut self, value: &u64) {
-            for _ in 0..usize::MAX {
-                self.0 = self.0.wrapping_add(*value);
+            (0..usize::MAX).for_each(|_| self.0 = self.0.wrapping_add(*value));
+        }
+    }
+}
+
+#[provable]
+mod endless {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Endless;
+
+    impl StateMachine for Endless {
+        type Op = ();
+
+        fn update(&mut self, (): &()) {
+            let mut index: usize = 0;
+            while index != 1 {
+                index = (index + 2) % 4;
             }
         }
     }
+}
+
+#[test]
+fn endless_loop_leaves_the_verdict_unknown() {
+    let report = run_undecided(proof::<endless::Endless>());
+    assert_report(&report, Verdict::Unknown, "never ends");
 }
 
 #[test]

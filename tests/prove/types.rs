@@ -41,6 +41,8 @@ pub mod counter {
 
 /// An effect that the purity check cannot see, because the module `symbolic` is written by hand.
 pub mod smuggled {
+    pub use concord_prove::prelude::__summary;
+
     thread_local!(static CALLS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) });
 
     pub fn count_call() -> bool {

@@ -1,12 +1,13 @@
 //! The attribute `concord::prove::provable`.
 
-mod accessors;
 mod data;
 mod hiders;
 mod inventory;
 mod lazy;
+mod members;
 mod purity;
 mod queries;
+mod summary;
 mod symbolic;
 #[cfg(test)]
 mod tests;
@@ -39,23 +40,22 @@ const INTEGERS: [&str; 8] = ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64
 /// | could not find `symbolic` in … | An import from a module that is not provable. |
 /// | expected `Int<u64>`, found integer | A literal in a pattern or in an untyped `let`. Write `x == 0` or `let n: u64 = 0`. |
 /// | no method or operator for `Int<u64>` | An operation that provable integers do not have. |
+/// | any error that names `HiddenByOutsideMethod` | The native form of this call reaches a method outside of all provable modules. Rename that method, or write `Trait::method(value)`. |
 /// | duplicate definitions or type annotations needed, at `#[provable]` or at a type | A method outside the module has the name of a trait's method, and it or its type is generic. |
-/// | an argument of type `HiddenByOutsideAccessor` is expected | The native form of this call reaches an accessor outside the module. |
-/// | any error that names `HiddenByOutsideMethod` | The native form of this call reaches an inherent method outside the type's module. Rename that method, or write `Trait::method(value)`. |
+/// | recursion limit reached while expanding | The module and those that it imports have more than about 60 imports of provable modules. Raise the crate's `recursion_limit`. |
+/// | could not find `collect` in `macros` | The module does not import the prelude. |
 /// | `allow(unused)` incompatible with previous forbid | The symbolic form allows `unused`, `unreachable_pub` and `clippy::all`. Use `deny` for their lints. |
-/// | multiple applicable items in scope | A trait that is implemented outside the module has a method with the name of one of the type's own, or some instances of the type have an outside accessor of this name. |
+/// | multiple applicable items in scope | A trait that is implemented outside the module has a method with the name of one of the type's own, or several instances of a generic type have an outside method of this name. |
 /// | conflicting implementations of `MustNotImplementDrop` | A generic type implements `Drop` outside the module. |
 /// | `assert` or another macro is ambiguous | A macro of that name is defined before the module. |
 ///
 /// # Hidden methods
 ///
-/// An inherent method hides a trait's method of the same name. If the inherent method is written outside the module, or belongs
-/// to the integers of `std`, it does so only in the native form. A proof of code that calls such a method ends with an error,
-/// or the call does not compile. Some calls from another provable module can go unnoticed: `docs/internals/prover.md` lists these cases.
-/// A type that derives `Ord` may still have outside accessors `max` and `min`, whose only parameter is `self` or `&self`. If the type
-/// is generic, its module must see them, and their block must cover an instance for one integer type, or an alias in that module.
-/// Unless it covers all instances, provable code must write `Ord::max(a, b)` for values of this type.
-/// A trait that could hide the method of another trait is listed as a restriction.
+/// An inherent method hides a trait's method of the same name. If it is written outside of all provable modules, it does so only
+/// in the native form, so a call that reaches it does not compile. Outside methods that no provable call reaches are allowed.
+/// If only some instances of a generic type have one, provable code must write `Trait::method(value)` for all instances.
+/// A type whose bounds `u64` may not satisfy cannot have an outside method with the name of a trait's method at all.
+/// A proof ends with an error if a method of the integers of `std` hides one that it runs.
 ///
 /// # Records with many flags
 ///
@@ -69,6 +69,14 @@ pub fn provable(
     module: proc_macro::TokenStream,
 ) -> proc_macro::TokenStream {
     let expanded = expand(included.into(), module.into());
+    expanded.unwrap_or_else(Error::into_compile_error).into()
+}
+
+/// Takes the next step in reading the declarations of imported modules.
+#[doc(hidden)]
+#[proc_macro]
+pub fn collect(state: proc_macro::TokenStream) -> proc_macro::TokenStream {
+    let expanded = summary::collect(state.into());
     expanded.unwrap_or_else(Error::into_compile_error).into()
 }
 
@@ -97,9 +105,10 @@ pub fn derive_unlinted(carrier: proc_macro::TokenStream) -> proc_macro::TokenStr
 
 /// Hides generated items from lints. An `allow` is an error in a crate that forbids its lint, and only the output of a
 /// derive may use deprecated items without one. The items lose their hygiene, so they must not contain the user's statements.
-fn unlinted(items: &TokenStream) -> TokenStream {
+/// `macros` is the path of a module that has the derive.
+fn unlinted(macros: &TokenStream, items: &TokenStream) -> TokenStream {
     quote! {
-        #[derive(__prove::Unlinted)]
+        #[derive(#macros::Unlinted)]
         #[unlinted(#items)]
         #[allow(unused, reason = "it only carries the attribute")]
         struct __Unlinted;
@@ -168,13 +177,9 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
     if text_of(&text).contains("prelude::*")
         || tokens::mentions(&quote!(#output #queries), &["__prove"])
     {
-        let inventory::Inventory { native, stand_ins } = inventory::describe(&items, &mut symbolic);
-        // No module imports from a variant.
-        let exported = if depth == 0 { &items[..] } else { &[] };
-        let probes = hiders::probes(exported);
-        let tags = hiders::tags(exported);
-        output.extend(unlinted(&quote!(#native #probes #queries)));
-        let additions = unlinted(&quote!(#stand_ins #tags #queries));
+        let inventory = inventory::describe(&items, &mut symbolic);
+        output.extend(unlinted(&quote!(__prove), &quote!(#inventory #queries)));
+        let additions = unlinted(&quote!(__prove), &queries);
         generated = Some(quote! { use super::__MODULE; #additions });
     }
     let symbolic: Vec<_> = symbolic.into_iter().map(symbolic::convert).collect();
@@ -187,14 +192,20 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
         aliases.push(quote!(pub(super) type #alias = #self_ty;));
         output.extend(implement_provable(rule, &quote!(#proved::#alias), variants));
     }
-    let guards = hiders::guard_calls(&items);
-    let ambiguous = accessors::ambiguous_methods(&text);
-    for (name, form) in [(quote!(symbolic), Some(symbolic)), (quote!(__lazy), lazy)] {
+    let (summary, stand_ins) = summary::export(&items)?;
+    output.extend(summary);
+    let names = hiders::names(&items);
+    // No variant is shipped, and the lazy form has the calls of the symbolic one, so neither needs stand-ins.
+    let stand_ins = (depth == 0).then_some(stand_ins);
+    for (name, form, guards) in [
+        (quote!(symbolic), Some(symbolic), quote!(#names #stand_ins)),
+        (quote!(__lazy), lazy, quote!()),
+    ] {
         output.extend(form.as_deref().map(complete).map(|form| {
             quote! {
                 #[doc(hidden)]
                 #[allow(unused, unreachable_pub, clippy::all, reason = "the native form is linted")]
-                pub mod #name { #generated #guards #ambiguous #form #(#aliases)* }
+                pub mod #name { #generated #guards #form #(#aliases)* }
             }
         }));
     }

@@ -8,7 +8,7 @@ use quote::ToTokens as _;
 use syn::{Error, Item, Path, Result, UseTree};
 
 use crate::data;
-use crate::inventory::DERIVES;
+use crate::members::DERIVES;
 use crate::tokens::flatten;
 
 const STD: &str = "core, std";

@@ -1,12 +1,15 @@
 //! Converts items to their symbolic form. The symbolic prelude shadows the integer types, so little else changes.
 
-use quote::ToTokens as _;
+use quote::{ToTokens as _, quote};
 use syn::punctuated::Punctuated;
 use syn::spanned::Spanned as _;
 use syn::visit_mut::{self, VisitMut};
-use syn::{Block, Expr, Item, Lit, Stmt, Token, Type, UseTree, parse_quote, parse_quote_spanned};
+use syn::{
+    Block, Expr, Item, Lit, Stmt, Token, Type, UseTree, Visibility, parse_quote,
+    parse_quote_spanned,
+};
 
-use crate::inventory::DERIVES;
+use crate::members::DERIVES;
 use crate::tokens::text_of;
 use crate::{data, purity};
 
@@ -53,6 +56,18 @@ pub(crate) fn nest_import(tree: &mut UseTree, depth: usize) {
         for _ in 0..depth {
             *tree = parse_quote!(super::#tree);
         }
+    }
+}
+
+/// Returns the visibility with which an item that is `depth` levels deeper reaches the same modules.
+pub(crate) fn nest_visibility(visibility: &Visibility, depth: usize) -> Visibility {
+    match visibility {
+        Visibility::Restricted(scope) if !text_of(&scope.path).starts_with("crate") => {
+            let up = std::iter::repeat_n(quote!(super), depth);
+            let rest = scope.path.segments.iter().filter(|it| it.ident != "self");
+            parse_quote!(pub(in #(#up)::* #(::#rest)*))
+        }
+        _ => visibility.clone(),
     }
 }
 
@@ -163,11 +178,9 @@ impl VisitMut for Converter {
         signature.constness = None;
     }
 
-    /// A relative visibility would be narrower in the submodule.
-    fn visit_visibility_mut(&mut self, visibility: &mut syn::Visibility) {
-        if matches!(visibility, syn::Visibility::Restricted(_)) {
-            *visibility = parse_quote!(pub(crate));
-        }
+    /// A call skips the methods that it cannot see, so both forms must reach the same modules.
+    fn visit_visibility_mut(&mut self, visibility: &mut Visibility) {
+        *visibility = nest_visibility(visibility, 1);
     }
 
     fn visit_field_mut(&mut self, field: &mut syn::Field) {

@@ -138,13 +138,14 @@ fn symbolic_form_imports_no_native_variant() {
 }
 
 #[test]
-fn generic_type_reserves_the_names_of_its_trait_methods() {
+fn type_without_a_known_instance_reserves_the_names_of_its_trait_methods() {
     let text = expansion(quote! {
-        struct Pair<T>(T);
-        impl<T> Pair<T> { fn own(&self) {} }
-        impl<T> Join for Pair<T> { fn join(&self) {} fn own(&self) {} }
+        pub struct Pair<T: Join>(T);
+        impl<T: Join> Pair<T> { fn own(&self) {} }
+        impl<T: Join> Join for Pair<T> { fn join(&self) {} fn own(&self) {} }
     });
-    assert!(text.contains("impl<T>Pair<T>{fnjoin(){}}"), "{text}");
+    assert!(text.contains("fnjoin(){}"), "{text}");
+    assert!(!text.contains("fnown(){}"), "{text}");
 }
 
 #[test]

@@ -73,6 +73,11 @@ pub(crate) fn branch(condition: Term) -> bool {
     decided.unwrap_or_else(|why| abort_check(why))
 }
 
+/// Counts an iteration of a loop as a comparison, so that an endless loop exceeds their limit.
+pub fn iterate() {
+    branch(Term::TRUE);
+}
+
 /// Returns the value of a comparison if the current path has decided it, and otherwise the comparison.
 pub(crate) fn resolved(comparison: Term) -> Term {
     let known = FRAMES.with_borrow(|frames| known(frames, comparison));

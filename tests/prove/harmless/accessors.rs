@@ -2,8 +2,8 @@
 
 use concord_prove::provable;
 
-use crate::solvers::{assert_forms_agree, run_undecided};
-use crate::{assert_contains, proof};
+use crate::proof;
+use crate::solvers::assert_forms_agree;
 
 /// Declares a module with a generic `Peak`, a `Gauge` that raises it by this statement, and further items.
 macro_rules! gauge {
@@ -97,19 +97,4 @@ gauge!(ordered, |peak, value| *peak =
 #[test]
 fn generic_type_without_an_accessor_keeps_the_methods_of_ord() {
     assert_forms_agree(proof::<ordered::Gauge>());
-}
-
-gauge!(hidden, |peak, value| *peak =
-    Gauge(*peak).max(Gauge(Peak(value))).0);
-
-impl hidden::Gauge {
-    fn max(self, other: Self) -> Self {
-        Ord::max(self, other)
-    }
-}
-
-#[test]
-fn outside_method_that_hides_one_of_ord_is_an_error() {
-    let report = run_undecided(proof::<hidden::Gauge>());
-    assert_contains(report.error().unwrap(), "`max` of the native `Gauge`");
 }

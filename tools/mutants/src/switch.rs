@@ -41,3 +41,14 @@ pub use is as is_mutant;
 pub mod symbolic {
     pub use super::is_mutant;
 }
+
+/// Tells the provable modules that import the switch that it declares no types.
+pub mod __summary {
+    #[macro_export]
+    macro_rules! __append_nothing {
+        ($($state:tt)*) => { self::__summary::macros::collect! { $($state)* } };
+    }
+    pub use __append_nothing as append;
+
+    pub mod macros {}
+}
