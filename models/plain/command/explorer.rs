@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::{panic, process};
 
+use crate::bounded::Bounded;
 use crate::report::Plain;
 
 /// The exit code of a Rust program whose main thread has panicked.
@@ -17,5 +18,5 @@ pub(crate) fn serve<M: Plain>(model: &M, address: SocketAddr) {
         print(panic);
         process::exit(PANICKED);
     }));
-    model.clone().checker().serve(address);
+    Bounded::new(model).checker().serve(address);
 }

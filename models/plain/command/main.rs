@@ -1,6 +1,7 @@
 //! `cargo plain`: checks or explores the plain models.
 
 mod arguments;
+mod bounded;
 mod explorer;
 mod report;
 mod subjects;

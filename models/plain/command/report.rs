@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use stateright::{Checker, CheckerBuilder, Expectation, HasDiscoveries, Model, Path, Property};
 
+use crate::bounded::Bounded;
+
 const MAX_STEPS_PER_LINE: usize = 4;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -66,7 +68,7 @@ pub(crate) fn properties<M: Plain>(model: &M, out: &mut dyn Write) -> io::Result
     }
 
     // A broken core can have infinitely many states, so the search must stop at a violation.
-    let builder = model.clone().checker();
+    let builder = Bounded::new(model).checker();
     let checker = search(builder.finish_when(HasDiscoveries::AnyFailures));
     let mut discoveries = checker.discoveries();
     let is_violated = |property: &&Property<M>| {
@@ -156,10 +158,9 @@ fn counterexample<M: Plain>(
     let Some(invariant) = invariant else {
         return Ok(false);
     };
-    let only = OneInvariant {
-        model: model.clone(),
-        invariant,
-    };
+    // While other properties are open, stateright searches on, and replaces a counterexample with each later one.
+    // With a single property, it stops at the first, which is a shortest one.
+    let only = Bounded::with_properties(model, vec![invariant]);
     let Some(path) = search(only.checker()).discovery(name) else {
         return Ok(false);
     };
@@ -236,41 +237,4 @@ where
         }
     }
     checker
-}
-
-/// A model with only one of its invariants.
-///
-/// While other properties are open, stateright searches on, and replaces a counterexample with each later one.
-/// With a single property, it stops at the first, which is a shortest one.
-struct OneInvariant<M: Model> {
-    model: M,
-    invariant: Property<M>,
-}
-
-impl<M: Model> Model for OneInvariant<M> {
-    type State = M::State;
-    type Action = M::Action;
-
-    fn init_states(&self) -> Vec<M::State> {
-        self.model.init_states()
-    }
-
-    fn actions(&self, state: &M::State, actions: &mut Vec<M::Action>) {
-        self.model.actions(state, actions);
-    }
-
-    fn next_state(&self, state: &M::State, action: M::Action) -> Option<M::State> {
-        self.model.next_state(state, action)
-    }
-
-    fn within_boundary(&self, state: &M::State) -> bool {
-        self.model.within_boundary(state)
-    }
-
-    fn properties(&self) -> Vec<Property<Self>> {
-        vec![Property::<Self>::always(
-            self.invariant.name,
-            |only, state| (only.invariant.condition)(&only.model, state),
-        )]
-    }
 }

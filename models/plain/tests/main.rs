@@ -11,6 +11,8 @@ pub mod counter;
 #[path = "../pullsync.rs"]
 pub mod pullsync;
 
+#[path = "../command/bounded.rs"]
+mod bounded;
 mod command;
 mod copies;
 #[path = "../command/explorer.rs"]

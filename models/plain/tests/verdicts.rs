@@ -7,6 +7,8 @@ use stateright::{Model, Property};
 use crate::report::{self, Outcome};
 
 /// Counts from 0 to 9, or stands still. With a property named `confined`, it stays at 0.
+///
+/// Its first initial state is beyond the boundary, so no run may start there.
 #[derive(Clone)]
 pub(crate) struct Digit(pub(crate) Vec<Property<Digit>>);
 
@@ -15,7 +17,7 @@ impl Model for Digit {
     type Action = u8;
 
     fn init_states(&self) -> Vec<u8> {
-        vec![0]
+        vec![20, 0]
     }
 
     fn actions(&self, &digit: &u8, steps: &mut Vec<u8>) {
@@ -29,7 +31,7 @@ impl Model for Digit {
     }
 
     fn within_boundary(&self, digit: &u8) -> bool {
-        *digit == 0 || self.0.iter().all(|it| it.name != "confined")
+        *digit == 0 || *digit < 20 && self.0.iter().all(|it| it.name != "confined")
     }
 
     fn format_step(&self, _: &u8, step: u8) -> Option<String> {
@@ -65,6 +67,12 @@ fn violation_fails_with_a_shortest_counterexample() {
         text.ends_with("1-2  it adds 1, adds 1\n     end  2\n"),
         "{text}"
     );
+}
+
+#[test]
+fn counterexample_starts_within_the_boundary() {
+    let (_, text) = check(Property::always("positive", |_, digit| *digit > 0));
+    assert!(text.ends_with("end  0\n"), "{text}");
 }
 
 #[test]
