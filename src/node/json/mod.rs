@@ -6,7 +6,7 @@ pub(crate) mod round_trip;
 use std::any::Any;
 use std::cmp::Ordering;
 use std::fmt::{self, Debug, Display};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -14,6 +14,7 @@ use concord_search::readable::{cut, visible};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
+use siphasher::sip::SipHasher13;
 
 use crate::Error;
 use crate::ordered::Ordered;
@@ -148,9 +149,11 @@ impl Json {
     }
 }
 
-/// Returns a hash that is equal in all processes of one build, as checkpoints require.
+/// Returns a hash that is equal in all processes, as checkpoints require.
+///
+/// A saved simulation draws its random choices from the hashes of its seeds, so the algorithm must never change.
 pub(crate) fn stable_hash(value: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
+    let mut hasher = SipHasher13::new();
     value.hash(&mut hasher);
     hasher.finish()
 }

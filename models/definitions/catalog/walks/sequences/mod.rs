@@ -9,7 +9,7 @@ mod run;
 mod scenes;
 mod watcher;
 
-use std::hash::{BuildHasher as _, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -18,7 +18,6 @@ use concord_checker::cluster::letter;
 use concord_checker::registry::Precompiled;
 use concord_search::model::{Checkable, MarkKind};
 use concord_search::readable;
-use foldhash::quality::FixedState;
 use serde_json::Value;
 
 use super::cluster::{Cluster, Config};
@@ -115,8 +114,9 @@ impl Sequence {
         let base = self.base(scene)?;
         let mut run = Run::new(Cluster::clone(&base));
         run.take_all(scene.warm_up.iter().chain(calls))?;
-        let seed = FixedState::default().hash_one(&self.path);
-        let random = &mut Generator::new(0, seed.to_le_bytes());
+        // Unlike its `Hash`, the JSON of the path is equal on all platforms and in all releases, so a saved path replays.
+        let seed = serde_json::to_vec(&self.path).expect("a call has no map");
+        let random = &mut Generator::new(0, seed);
         match scene.audit {
             Audit::Cluster => run.audit(random)?,
             Audit::Engine => run.audit_engine(random)?,
