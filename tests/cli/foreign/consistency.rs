@@ -35,7 +35,9 @@ type Case<'a> = (&'a str, &'a str, &'a str, &'a str);
 fn assert_cases(code: i32, cases: &[Case<'_>]) {
     for (store, calls, keys, text) in cases {
         println!("{store}: {calls}, {keys}");
-        let ran = project(calls, keys).check(&format!("store-{store}"), "");
+        // The final view of a single node is checked only together with `converges`.
+        let flags = "--allow vacuous:converges";
+        let ran = project(calls, keys).check(&format!("store-{store}"), flags);
         assert_ran(&ran, code, &[text]);
     }
 }
