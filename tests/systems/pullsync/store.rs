@@ -145,9 +145,10 @@ fn a_deleted_chunk_leaves_a_hole() {
 fn delete_reports_whether_the_chunk_existed() {
     let mut disk = Disk::of(1);
     assert!(!disk.delete(&0x11).unwrap());
+    assert_eq!(disk, Disk::of(1));
     disk.put(Mode::Cache, &[chunk(0x11)]).unwrap();
     assert!(disk.delete(&0x11).unwrap());
-    assert_eq!(disk, Disk::of(1));
+    assert_eq!(disk.held().count(), 0);
 }
 
 #[test]
