@@ -3,6 +3,8 @@
 use std::net::SocketAddr;
 use std::{panic, process};
 
+use stateright::Model as _;
+
 use crate::bounded::Bounded;
 use crate::report::Plain;
 
