@@ -133,11 +133,14 @@ fn outdated_backup_does_not_hide_a_later_addition() {
 
 #[test]
 fn action_that_the_last_store_records_survives_an_outdated_backup() {
-    let (backup, mut peer) = outdated_backup();
-    let mut a = open("a");
-    a.merge(peer.snapshot().unwrap()).unwrap();
-    a.stage(&(Incr, like().counter().clone()), 1).unwrap();
+    let mut a = earlier("a");
+    let backup = migrated(a.snapshot().unwrap(), "a");
+    // Another user likes the post, and takes that back.
+    for direction in [Incr, Decr] {
+        a.stage(&(direction, like().counter().clone()), 1).unwrap();
+    }
     a.commit(&[], Flush::Synced).unwrap();
+    let mut peer = open("b");
     peer.merge(migrated(a.snapshot().unwrap(), "a")).unwrap();
     peer.merge(backup).unwrap();
     assert_eq!(likes(&mut peer), 1);
