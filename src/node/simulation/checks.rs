@@ -7,6 +7,7 @@ use concord_search::invalid::abort_check;
 use concord_search::model::Kind;
 use concord_search::readable::counted;
 use concord_search::simulator::run::Script;
+use concord_trace::abridged;
 
 use super::execution::{Cluster, MAX_TIME};
 use super::{Workload, fast_forward};
@@ -42,7 +43,7 @@ impl Cluster {
     pub(super) fn fail(&mut self, node: u8, failure: &Failure) {
         let (Failure::Error(origin) | Failure::Assertion(origin)) = failure;
         let (property, text) = table::failure(node, failure);
-        self.log.fail(property, origin, text);
+        self.log.fail(property, &abridged(origin), text);
         self.log.has_ended = true;
     }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use concord_checker::cluster::letter;
 use concord_checker::crdt::Replicated;
 use concord_search::invalid::abort_check;
+use concord_trace::abridged;
 
 use crate::json::Json;
 use crate::step::{Answer, Event, Failure};
@@ -135,7 +136,7 @@ impl Debug for Offer {
 pub(super) fn succeeded(answer: &Answer) -> &Answer {
     match &answer.failure {
         Some(Failure::Error(text) | Failure::Assertion(text)) => {
-            resume_unwind(Box::new(text.trim_end().to_owned()))
+            resume_unwind(Box::new(abridged(text.trim_end())))
         }
         None if !answer.commands.is_empty() => abort_check(
             "the CRDT check supports no connections; remove the scenario's table `crdt`",
