@@ -178,15 +178,6 @@ pub fn explain_found(model: &Description<'_>, found: &Counterexample) -> Option<
     })
 }
 
-/// Returns whether the model can take all steps of a counterexample, and gives each its saved text.
-pub fn has_saved_texts(model: &Description<'_>, found: &Counterexample) -> bool {
-    let result = with_path(model, found, |matcher, path| {
-        let mut steps = path.actions.iter().enumerate();
-        Some(steps.all(|(at, action)| matcher.new_text(&path.states[at], action, at).is_none()))
-    });
-    result == Some(true)
-}
-
 /// Converts each state of a counterexample to JSON. Returns `None` if the model no longer reaches the saved states.
 pub fn state_values(
     model: &Description<'_>,

@@ -46,6 +46,20 @@ fn rerun_confirms_a_violation_after_unrelated_changes() {
 }
 
 #[test]
+fn rerun_finds_a_bug_that_now_needs_more_steps() {
+    let checked = account(0, &[(TAKE, -2)]).run();
+    let found = checked.counterexample("covered").unwrap();
+    assert_eq!(
+        account(0, &[(TAKE, -1)]).rerun(found).kind,
+        RerunKind::OtherPath
+    );
+    assert_eq!(
+        account(0, &[(TAKE, 0)]).rerun(found).kind,
+        RerunKind::NotViolated
+    );
+}
+
+#[test]
 fn rerun_shows_the_action_that_it_executed() {
     assert_says(rerun(account(0, &[("renamed", -1)])).1, "renamed");
 }

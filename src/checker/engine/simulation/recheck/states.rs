@@ -5,7 +5,6 @@ use concord_search::counterexample::follow::actions;
 use concord_search::counterexample::format::CORRECT;
 use concord_search::counterexample::path::Path;
 use concord_search::counterexample::rerun::decode;
-use concord_search::counterexample::walk::has_saved_texts;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Limits};
@@ -34,7 +33,7 @@ enum Requirement {
     Walks(u64),
 }
 
-/// A counterexample that its replay has not decided.
+/// A counterexample whose bug may have moved to other steps.
 struct Open<'a, 's> {
     case: &'a mut Case<'s>,
     requirement: Requirement,
@@ -70,7 +69,7 @@ pub(super) fn recheck(rechecker: &Rechecker<'_>, model: &Description<'_>, cases:
     }
 }
 
-/// Follows the saved steps. Returns the remaining work, unless the replay alone decides.
+/// Follows the saved steps. Returns the remaining work, unless the model lacks the property.
 fn follow<'a, 's>(
     rechecker: &Rechecker<'_>,
     model: &Description<'_>,
@@ -88,10 +87,6 @@ fn follow<'a, 's>(
     // Any new action, however unrelated, leads out of a saved cycle or terminal state.
     let is_invariant = !recorded.kind.is_liveness() && recorded.property != NO_DEADLOCK;
     let is_refuted = is_invariant && case.has_replayed;
-    // Under another text, a saved position may now be that of another action.
-    if is_refuted && has_saved_texts(model, recorded) {
-        return None;
-    }
     let clock = &Clock::start(limits);
     let mut has_reached_time = false;
     let mut is_time_running = false;
@@ -288,6 +283,9 @@ impl Open<'_, '_> {
             (Requirement::WholeSearch, None) => {
                 let why = finding.and_then(|it| it.why.as_deref());
                 case.doubt(why.unwrap_or("a limit has ended it"));
+            }
+            (Requirement::Nothing, None) if Discovery::of(case.recorded).is_none() => {
+                case.not_found_in("the saved steps and a part of the search");
             }
             _ => {}
         }
