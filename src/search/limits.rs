@@ -1,18 +1,21 @@
 //! The limits that can end a run early, and the observer of its progress.
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::memory::{Memory, Workload, has_address_space_limit};
+use super::memory::{Memory, Workload, has_address_space_limit, resident_bytes};
 use super::progress::Estimate;
 use super::sampling::FindingGroup;
 use super::time::Deadline;
 use super::visited::MAX_STATES;
 use super::watch;
+
+/// The number of milliseconds between two measurements of memory use by [`Clock::stop`].
+const MEASUREMENT_MILLIS: u64 = 10;
 
 /// The thread count and resource limits of a run. Reaching a limit ends it before the state space is fully explored.
 #[derive(Clone, Debug)]
@@ -23,7 +26,8 @@ pub struct Limits {
     pub max_states: Option<usize>,
     /// The maximum duration of the run.
     pub timeout: Option<Duration>,
-    /// The memory limit in bytes. It applies to the whole process, including the program's code.
+    /// The memory limit in bytes. It applies to the whole process, including the program's code. Without one, a check
+    /// ends at [the default](Limits::default_memory) of the machine.
     pub memory: Option<usize>,
     /// A flag that another thread or a signal handler can set to end the run.
     pub interrupt: Option<Arc<AtomicBool>>,
@@ -56,7 +60,7 @@ pub enum Stop {
     States,
     /// [`Limits::timeout`] expired.
     Time,
-    /// [`Limits::memory`] was reached, the process has reached the limit of `ulimit -v`, or a search on disk
+    /// [`Limits::memory`] or its default was reached, the process has reached the limit of `ulimit -v`, or a search on disk
     /// failed as a [`Notice`] describes.
     Memory,
     /// [`Limits::interrupt`] was set.
@@ -195,6 +199,11 @@ pub struct Clock<'a> {
     interrupt: Option<&'a AtomicBool>,
     has_expired: AtomicBool,
     memory: Mutex<Memory>,
+    /// The resident memory of the process, in bytes, that ends even work which stores no states.
+    ceiling: Option<usize>,
+    /// The time of the last measurement against the ceiling, in units of [`MEASUREMENT_MILLIS`].
+    measured: AtomicU64,
+    has_hit_ceiling: AtomicBool,
 }
 
 impl<'a> Clock<'a> {
@@ -203,18 +212,22 @@ impl<'a> Clock<'a> {
         Clock::until(limits, None)
     }
 
-    /// Starts measuring work on a log or a history against its limits and that of the address space.
+    /// Starts measuring work on a log or a history against its limits and those of the system.
     pub fn for_input(limits: &'a Limits) -> Self {
-        Clock::start(limits).heeding_address_space(Workload::Input)
+        Clock::start(limits).heeding_system(Workload::Input, Limits::default_memory(usize::MAX))
     }
 
-    /// Makes the limit of the address space apply to a search too.
+    /// Makes the limits of the system apply to a search or to walks too.
     #[must_use]
     pub fn for_search(self) -> Self {
-        self.heeding_address_space(Workload::Search)
+        self.heeding_system(Workload::Search, Limits::default_memory(usize::MAX))
     }
 
-    fn heeding_address_space(self, workload: Workload) -> Self {
+    fn heeding_system(mut self, workload: Workload, default_memory: usize) -> Self {
+        // The user may allow more memory than the default, for example to use swap space.
+        let ceiling = self.memory().limit().max(Some(default_memory));
+        self.ceiling = ceiling;
+        self.memory().ceiling = ceiling;
         self.memory().workload = has_address_space_limit().then_some(workload);
         self
     }
@@ -230,6 +243,9 @@ impl<'a> Clock<'a> {
             interrupt: limits.interrupt.as_deref(),
             has_expired: AtomicBool::new(false),
             memory: Mutex::new(Memory::limited(limits.memory)),
+            ceiling: None,
+            measured: AtomicU64::new(0),
+            has_hit_ceiling: AtomicBool::new(false),
         }
     }
 
@@ -238,8 +254,24 @@ impl<'a> Clock<'a> {
         self.started.elapsed()
     }
 
-    /// Returns the reason to stop if the run was interrupted or has timed out.
+    /// Returns the reason to stop if the run was interrupted, has timed out, or is about to exhaust the system's memory.
     pub fn stop(&self) -> Option<Stop> {
+        self.stop_in_time().or_else(|| self.stop_at_ceiling())
+    }
+
+    /// Measures the whole process, because the checked code can use any amount of memory outside the search's tables.
+    fn stop_at_ceiling(&self) -> Option<Stop> {
+        let ceiling = self.ceiling?;
+        let now = self.elapsed().as_millis() as u64 / MEASUREMENT_MILLIS;
+        if self.measured.load(Ordering::Relaxed) < now {
+            self.measured.store(now, Ordering::Relaxed);
+            // The walks that stop will free their memory, but the caller must still learn why they have stopped.
+            (self.has_hit_ceiling).fetch_or(resident_bytes() > ceiling, Ordering::Relaxed);
+        }
+        (self.has_hit_ceiling.load(Ordering::Relaxed)).then_some(Stop::Memory)
+    }
+
+    fn stop_in_time(&self) -> Option<Stop> {
         watch::beat();
         if self.interrupt.is_some_and(|i| i.load(Ordering::Relaxed)) {
             return Some(Stop::Interrupt);
@@ -256,7 +288,7 @@ impl<'a> Clock<'a> {
         self.has_expired.store(true, Ordering::Relaxed);
     }
 
-    /// Returns whether a deadline, an interrupt or a memory limit can end the run.
+    /// Returns whether a deadline, an interrupt or a memory limit other than the default one can end the run.
     pub fn is_limited(&self) -> bool {
         self.deadline.is_some()
             || self.stage.is_some()
@@ -273,7 +305,7 @@ impl<'a> Clock<'a> {
             || self.memory().is_half_spent()
     }
 
-    /// Returns an error if the run has timed out or was interrupted.
+    /// Returns the reason to [stop](Clock::stop) as an error.
     pub fn check(&self) -> Result<(), Stop> {
         self.stop().map_or(Ok(()), Err)
     }
@@ -282,7 +314,7 @@ impl<'a> Clock<'a> {
     pub fn stop_growing(&self) -> Option<Stop> {
         // While one thread measures the memory, the others need not.
         let memory = || self.memory.try_lock().ok()?.stop();
-        self.stop().or_else(memory)
+        self.stop_in_time().or_else(memory)
     }
 
     /// Makes room for `more` elements in a list that grows with the input. Fails if the system has none.
@@ -298,5 +330,35 @@ impl<'a> Clock<'a> {
     /// Locks the record of the search's memory use.
     pub fn memory(&self) -> MutexGuard<'_, Memory> {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns why walks and a search stop on a machine whose default limit is one byte.
+    fn stops(memory: Option<usize>) -> [Option<Stop>; 2] {
+        let limits = Limits {
+            memory,
+            ..Limits::default()
+        };
+        let clock = Clock::start(&limits).heeding_system(Workload::Search, 1);
+        std::thread::sleep(Duration::from_millis(MEASUREMENT_MILLIS));
+        [clock.stop(), clock.stop_growing()]
+    }
+
+    #[test]
+    fn default_memory_limit_applies_unless_the_user_allows_more() {
+        assert_eq!(stops(None), [Some(Stop::Memory); 2]);
+        assert_eq!(stops(Some(usize::MAX)), [None; 2]);
+    }
+
+    #[test]
+    fn default_memory_limit_does_not_select_the_search() {
+        let limits = Limits::default();
+        let clock = Clock::start(&limits).heeding_system(Workload::Search, 1);
+        clock.stop_growing();
+        assert!(!clock.memory().is_limited() && !clock.is_half_spent());
     }
 }

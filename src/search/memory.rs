@@ -5,6 +5,8 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use std::{fs, hint, io};
 
+use sysinfo::{MemoryRefreshKind, RefreshKind, System};
+
 use super::cgroup;
 use super::limits::{Limits, Stop};
 
@@ -18,19 +20,26 @@ const DATA_LIMIT: &str = "data size limit (`ulimit -d`)";
 
 static SYSTEM_LIMITS: LazyLock<SystemLimits> = LazyLock::new(|| SystemLimits::read(Path::new("/")));
 
+/// The size of the machine's memory in bytes, or the limit of the process's cgroup if that is less.
+static CAPACITY: LazyLock<Option<u64>> = LazyLock::new(|| {
+    let ram = RefreshKind::nothing().with_memory(MemoryRefreshKind::nothing().with_ram());
+    let installed = System::new_with_specifics(ram).map(|system| system.total_memory());
+    let installed = installed.ok().filter(|bytes| *bytes > 0);
+    installed.into_iter().chain(SYSTEM_LIMITS.cgroup).min()
+});
+
 impl Limits {
-    /// Returns a default for [`Limits::memory`]: `preferred` bytes, or three quarters of the process's cgroup
-    /// memory limit if that is less.
+    /// Returns a default for [`Limits::memory`]: `preferred` bytes, or three quarters of the machine's memory or of
+    /// the process's cgroup memory limit if that is less.
     #[must_use]
     pub fn default_memory(preferred: usize) -> usize {
-        capped(preferred, cgroup::memory_limit(Path::new("/")))
+        capped(preferred, *CAPACITY)
     }
 }
 
-/// Caps a memory limit at three quarters of the cgroup's, which is also charged for dirty file pages and other
-/// processes.
-fn capped(preferred: usize, cgroup_limit: Option<u64>) -> usize {
-    let usable = cgroup_limit.and_then(|limit| usize::try_from(limit / 4 * 3).ok());
+/// Caps a memory limit at three quarters of a capacity, which must also hold dirty file pages and other processes.
+fn capped(preferred: usize, capacity: Option<u64>) -> usize {
+    let usable = capacity.and_then(|limit| usize::try_from(limit / 4 * 3).ok());
     usable.map_or(preferred, |usable| usable.min(preferred))
 }
 
@@ -186,6 +195,8 @@ pub fn check_room(more: usize, max_memory: Option<usize>) -> io::Result<()> {
 /// Watches the memory of the process.
 pub struct Memory {
     most: Option<usize>,
+    /// The limit that applies without `most`. It only ends the work, so no result below it depends on the machine.
+    pub(crate) ceiling: Option<usize>,
     /// The kind of work, if the limit on the address space applies to it.
     pub(crate) workload: Option<Workload>,
     looked: Option<Instant>,
@@ -211,6 +222,7 @@ impl Memory {
     pub(crate) fn limited(most: Option<usize>) -> Self {
         Memory {
             most,
+            ceiling: None,
             workload: None,
             looked: None,
             bytes: 0,
@@ -218,6 +230,10 @@ impl Memory {
             reserve: Reserve::Released,
             peak_bytes: 0,
         }
+    }
+
+    pub(crate) fn limit(&self) -> Option<usize> {
+        self.most
     }
 
     pub(crate) fn is_limited(&self) -> bool {
@@ -249,7 +265,8 @@ impl Memory {
     fn exceeds(&mut self, bytes: usize) -> bool {
         let has_reserve = self.reserve != Reserve::Released;
         let reserve = |max| if has_reserve { max / 8 } else { 0 };
-        let exceeds = self.most.is_some_and(|max| bytes > max - reserve(max));
+        let limit = self.most.or(self.ceiling);
+        let exceeds = limit.is_some_and(|max| bytes > max - reserve(max));
         if exceeds && has_reserve {
             self.reserve = Reserve::Needed;
         }
@@ -312,6 +329,11 @@ mod tests {
             limits.map(|limit| capped(1000, limit)),
             [1000, 1000, 750, 300]
         );
+    }
+
+    #[test]
+    fn default_limit_is_finite() {
+        assert!(Limits::default_memory(usize::MAX) < 1 << 50);
     }
 
     const MB: usize = 1_000_000;

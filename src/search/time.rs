@@ -1,11 +1,14 @@
 //! The two ways to measure the time of a check: wall time for a timeout, and CPU time for a default budget.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
+
+use sysinfo::{Pid, ProcessRefreshKind, RefreshKind, System};
 
 /// The maximum ratio of wall time to counted time. A node that sleeps, or runs in a container, uses no CPU time here.
 const MAX_STRETCH: u32 = 10;
@@ -114,8 +117,7 @@ impl Drop for Workers {
     }
 }
 
-/// The CPU time of this process and its descendants for each of the [`Workers`]. It never exceeds the wall time, which
-/// it equals on systems without `/proc`.
+/// The CPU time of this process and its descendants for each of the [`Workers`]. It never exceeds the wall time.
 struct CpuTime {
     started: Instant,
     /// The amount by which the counted time was behind the wall time at the last sample.
@@ -133,7 +135,13 @@ impl Stopwatch for CpuTime {
     fn elapsed(&self) -> Duration {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let wall = self.started.elapsed();
-        let Some(total) = cpu_time(Path::new("/proc"), "self") else {
+        // Only `/proc` has the whole time of the children that have ended.
+        let total = if cfg!(target_os = "linux") {
+            cpu_time(Path::new("/proc"), "self")
+        } else {
+            listed_cpu_time()
+        };
+        let Some(total) = total else {
             return wall;
         };
         let workers = WORKERS.load(Ordering::Relaxed).max(1) as u32;
@@ -177,10 +185,49 @@ fn cpu_time(proc: &Path, id: &str) -> Option<Duration> {
     Some(time)
 }
 
+/// Returns the CPU time of this process and its descendants, from the system's list of processes. A descendant that has
+/// ended counts with its time at the last call.
+fn listed_cpu_time() -> Option<Duration> {
+    static MILLIS: Mutex<BTreeMap<(Pid, u64), u64>> = Mutex::new(BTreeMap::new());
+    let mut millis = MILLIS.lock().unwrap_or_else(PoisonError::into_inner);
+    let times = ProcessRefreshKind::nothing().with_cpu().without_tasks();
+    let system = System::new_with_specifics(RefreshKind::nothing().with_processes(times)).ok()?;
+    let mut others = Vec::from_iter(system.processes().values());
+    let mut pending = vec![system.process(Pid::from_u32(std::process::id()))?];
+    while let Some(process) = pending.pop() {
+        // The system reuses the ids of processes, so a child must not be older than its parent.
+        let (id, start) = (process.pid(), process.start_time());
+        millis.insert((id, start), process.accumulated_cpu_time());
+        pending.extend(others.extract_if(.., |other| {
+            other.parent() == Some(id) && other.start_time() >= start
+        }));
+    }
+    Some(Duration::from_millis(millis.values().sum()))
+}
+
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a test may panic")]
 mod tests {
     use super::*;
+
+    #[test]
+    #[cfg(unix)]
+    fn listed_cpu_time_includes_a_child_even_after_its_end() {
+        use std::io::Read as _;
+        use std::process::{Command, Stdio};
+
+        // The shell works until it has used a second of CPU time, and then waits for the end of its input.
+        let script = "ulimit -S -t 1; trap 'echo; read _; exit' XCPU; while :; do :; done";
+        let before = listed_cpu_time().unwrap();
+        let mut shell = Command::new("sh");
+        let shell = shell.args(["-c", script]).stdin(Stdio::piped());
+        let mut child = shell.stdout(Stdio::piped()).spawn().unwrap();
+        child.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+        let running = listed_cpu_time().unwrap();
+        child.wait().unwrap();
+        assert!(running - before > Duration::from_millis(800), "{running:?}");
+        assert!(listed_cpu_time().unwrap() >= running);
+    }
 
     #[test]
     fn cpu_time_includes_the_descendants_of_every_thread() {

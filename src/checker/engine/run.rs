@@ -15,6 +15,7 @@ use concord_search::invalid::{panic_message, refusal};
 use concord_search::limits::{Clock, Limits, Notice, Observer, Provisional, Stop};
 use concord_search::liveness::{Answer, Lasso};
 use concord_search::lookahead::{MAX_GRAPH_STATES, Speculation};
+use concord_search::memory::has_address_space_limit;
 use concord_search::model::{
     BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict,
 };
@@ -127,6 +128,16 @@ impl<'a> Search<'a> {
         };
         let mut findings = phases.run(model)?;
         findings.run.notices.splice(..0, observer.given_hint());
+        // The user has set no limit, so the report must say which one the search has reached.
+        if findings.run.stop == Some(Stop::Memory)
+            && limits.memory.is_none()
+            && !has_address_space_limit()
+            && !findings.has_violation()
+        {
+            let megabytes = Limits::default_memory(usize::MAX) / 1_000_000;
+            let cut = format!("the default memory limit of {megabytes} MB ended the search");
+            findings.run.cuts.push(cut);
+        }
         // A property that the search could not see is unknown, so that the check does not pass without it.
         let omitted = model.schema().omitted.iter();
         for property in omitted.filter(|_| !model.options.safety_only) {

@@ -125,8 +125,9 @@ pub struct Check {
     #[arg(help_heading = "Limits")]
     timeout: Option<Duration>,
 
-    /// Maximum memory of the process, for example 500M or 2GiB. The runs then take turns. On Linux, a search also ends,
-    /// as inconclusive, at about two thirds of `ulimit -v` or `ulimit -d`.
+    /// Maximum memory of the process, for example 500M or 2GiB. The runs then take turns. The default is three quarters
+    /// of the machine's or the cgroup's memory. On Linux, a search also ends at about two thirds of `ulimit -v` or
+    /// `ulimit -d`.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     #[arg(help_heading = "Limits")]
     memory: Option<usize>,

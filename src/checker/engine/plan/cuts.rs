@@ -52,10 +52,10 @@ impl Execution<'_, '_, '_> {
         }
     }
 
-    /// Records walks that the timeout has ended before the default extent.
+    /// Records walks that the timeout or the memory has ended before the default extent.
     pub(super) fn cut_walks(&mut self, walked: &Findings, batch: Batch<'_>) {
         let walks = batch.walks;
-        if walked.run.stop != Some(Stop::Time) || walks.is_sample {
+        if !matches!(walked.run.stop, Some(Stop::Time | Stop::Memory)) || walks.is_sample {
             return;
         }
         let model = self.models.any();

@@ -197,7 +197,7 @@ impl Simulation<'_> {
     }
 
     fn clock(&self) -> Clock<'_> {
-        Clock::until(self.plan.search.limits, self.deadline)
+        Clock::until(self.plan.search.limits, self.deadline).for_search()
     }
 
     /// Returns the result of walks with this coverage, without verdicts.

@@ -222,7 +222,7 @@ fn walk(
     if numbers.is_empty() || !cases.iter().any(Case::is_open) {
         return 0;
     }
-    let clock = Clock::start(limits);
+    let clock = Clock::start(limits).for_search();
     let walker = Walker {
         seed: saved.seed,
         steps: saved.depth,
