@@ -49,6 +49,16 @@ pub fn start_lookahead_early() {
     IS_LOOKAHEAD_EARLY.set(true);
 }
 
+/// Makes the body of a new thread search as the current thread would.
+pub(crate) fn inherit<R>(work: impl FnOnce() -> R) -> impl FnOnce() -> R {
+    let (defect, is_early) = (PRESENT.get(), IS_LOOKAHEAD_EARLY.get());
+    move || {
+        PRESENT.set(defect);
+        IS_LOOKAHEAD_EARLY.set(is_early);
+        work()
+    }
+}
+
 pub(crate) fn is_lookahead_early() -> bool {
     HAS_HOOKS && IS_LOOKAHEAD_EARLY.get()
 }

@@ -15,6 +15,7 @@ pub mod bfs;
 pub mod breadth_first;
 mod cgroup;
 pub(crate) mod components;
+pub mod containment;
 pub mod counterexample;
 pub mod cycle;
 pub mod defects;

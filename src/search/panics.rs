@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 use std::sync::Once;
 
+use super::containment;
 use super::invalid::{panic_message, refusal};
 
 thread_local! {
@@ -38,11 +39,15 @@ pub fn is_fatal_drop(panic: &PanicHookInfo<'_>) -> bool {
 
 /// Installs a panic hook that is silent within [`catch_panic`], because a search can hit the same panic thousands of times.
 /// All other panics go to the previous hook.
-fn install_hook() {
+pub(crate) fn install_hook() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
         let previous = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
+            // Before an abort, the hook of the test harness locks the standard streams for good.
+            if containment::intercept(info) {
+                return;
+            }
             if IS_CATCHING.get() && !is_fatal_drop(info) {
                 LOCATION.set(info.location().map(|location| format!(" (at {location})")));
             } else {

@@ -6,8 +6,9 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use rayon_core::{ThreadPoolBuilder, Yield};
+use rayon_core::{ThreadBuilder, ThreadPoolBuilder, Yield};
 
+use super::containment::{halt_if_abandoned, inherit};
 use super::limits::{Notice, Observer, Progress};
 use super::progress::Estimate;
 
@@ -164,7 +165,12 @@ fn run(
     observer: &dyn Observer,
     work: &mut (dyn FnMut(ThreadPool, &dyn Observer) + Send),
 ) {
-    let workers = (threads > 1).then(|| ThreadPoolBuilder::new().num_threads(threads).build());
+    let spawn = |worker: ThreadBuilder| {
+        let thread = thread::Builder::new().spawn(inherit(|| worker.run()));
+        thread.map(drop)
+    };
+    let builder = ThreadPoolBuilder::new().num_threads(threads);
+    let workers = (threads > 1).then(|| builder.spawn_handler(spawn).build());
     let Some(Ok(workers)) = workers else {
         return work(ThreadPool::ALONE, observer);
     };
@@ -204,7 +210,10 @@ fn help(has_ended: &AtomicBool) {
                 // With more threads than free cores, spinning would take time from the leader.
                 thread::yield_now();
             }
-            _ => thread::sleep(REST),
+            _ => {
+                halt_if_abandoned();
+                thread::sleep(REST);
+            }
         }
     }
 }

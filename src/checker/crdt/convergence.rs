@@ -4,6 +4,7 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
+use concord_search::containment::contain;
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::Rerun;
 use concord_search::invalid::catch_mistake;
@@ -472,7 +473,9 @@ impl<R: Replicated + 'static> Convergence<R> {
         let mut model = self.model();
         model.bounds.operations =
             (self.settings.operations).unwrap_or(model.bounds.max_operations());
-        catch_mistake(|| replay(&model, schedule)).unwrap_or_else(|error| panic!("{error}"))
+        let schedule = schedule.clone();
+        let result = contain(move || catch_mistake(|| replay(&model, &schedule)));
+        result.unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Replays a saved counterexample with the bounds and the delivery order that it records.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use concord_search::containment::contain;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::Limits;
 use concord_search::model::Description;
@@ -43,11 +44,14 @@ pub(super) struct Settings {
 
 /// Checks a model within an equal part of the default extent and of the timeout, which are divided among this many runs.
 pub(super) fn run(model: &ConvergenceModel, settings: &Settings, runs: u32) -> Report {
-    let mut report = Report::new(model);
-    let result = catch_mistake(|| settings.run(model, runs, &mut report));
-    let result = result.unwrap_or_else(|error| Err(error.to_string()));
-    report.run.error = result.err();
-    report
+    let (model, settings) = (model.clone(), settings.clone());
+    contain(move || {
+        let mut report = Report::new(&model);
+        let result = catch_mistake(|| settings.run(&model, runs, &mut report));
+        let result = result.unwrap_or_else(|error| Err(error.to_string()));
+        report.run.error = result.err();
+        report
+    })
 }
 
 impl Settings {

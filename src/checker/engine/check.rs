@@ -7,6 +7,7 @@ use std::time::Duration;
 
 #[cfg(feature = "distributed")]
 use concord_distributed::Process;
+use concord_search::containment::contain;
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::Rerun;
 use concord_search::disk::Disk;
@@ -24,10 +25,10 @@ use stateright::{Model, Representative};
 
 use super::backend::Backend;
 use super::checked::Checked;
-use super::findings::Job;
+use super::findings::{Findings, Job};
 use super::plan::{Change, OpenCheck, Plan};
 use super::run::Search;
-use super::simulation::Walks;
+use super::simulation::{Walks, recheck};
 use crate::cluster::{Cluster, Protocol};
 #[cfg(feature = "logs")]
 use concord_logs::conformance::{
@@ -100,7 +101,7 @@ pub struct Check<M: Model> {
 }
 
 impl<M: Model + 'static> Check<M> {
-    /// Creates a check of the model's own properties, on one thread and without limits.
+    /// Creates a check of the model's own properties, on one thread and with only the default limit on memory.
     ///
     /// For a [`Checkable`] model, use [`Check::declared`]. A [`Cluster`] is refused, because it needs [`Check::cluster`].
     /// For an `ActorModel`, [`Check::actors`] is usually faster.
@@ -721,6 +722,8 @@ impl<M: Model + 'static> Check<M> {
     }
 
     /// Sets the memory limit in bytes. It applies to the whole process, including the program's code.
+    ///
+    /// The default is three quarters of the machine's memory, or of the limit of the process's cgroup if that is less.
     #[must_use]
     pub fn memory(mut self, bytes: usize) -> Self {
         self.limits.memory = Some(bytes);
@@ -810,14 +813,19 @@ impl<M: Searchable> Check<M> {
     /// [simulated](Check::simulate), for a number of states and steps that does not depend on the machine. They go
     /// further in the time that a [timeout](Check::timeout) leaves. A limit that ends this work [cuts](Checked::cuts) the
     /// check.
+    ///
+    /// # Panics
+    ///
+    /// If a destructor of the checked code panics during another panic. The check runs on a new thread, so that on Unix
+    /// this does not abort the process.
     #[must_use = "a violation is reported only through this result"]
     pub fn run(self) -> Checked<M> {
-        let checked = self.run_on(&Backend::Memory);
+        let checked = self.run_on(Backend::Memory);
         checked.expect("errors of a search in memory are part of its result")
     }
 
     /// Takes random walks instead of searching. They can find violations, but the result never [holds](Checked::holds).
-    /// Only the thread count and the timeout apply.
+    /// Only the thread count, the timeout and the default limit on memory apply.
     ///
     /// If there are liveness properties, each walk continues under the declared fairness until the system is quiet. Only
     /// a terminal state or a fair cycle violates them. [`Checked::sampled`] counts the walks that do not settle.
@@ -830,20 +838,19 @@ impl<M: Searchable> Check<M> {
     /// ends only its own walk.
     #[must_use = "a violation is reported only through this result"]
     pub fn simulate(self, walks: Walks) -> Checked<M> {
-        let name = self.definition.name.clone();
-        let selected = self.definition.only.clone();
-        let model = Description::new(Typed::owned(self.model, self.definition), self.options);
-        let job = Job {
-            model: &name,
-            variant: None,
-        };
-        let plan = Plan {
-            walks,
-            selected: &selected,
-            ..Plan::new(Search::new(job, &self.limits, &*self.observer))
-        };
-        let model = model.guarded();
-        Checked::new(&model, job, plan.simulate(&model))
+        let checked = Checked::of(self.definition.name.clone(), move |job| {
+            let selected = self.definition.only.clone();
+            let model = Description::new(Typed::owned(self.model, self.definition), self.options);
+            let plan = Plan {
+                walks,
+                selected: &selected,
+                ..Plan::new(Search::new(job, &self.limits, &*self.observer))
+            };
+            let model = model.guarded();
+            let findings = plan.simulate(&model);
+            Ok((model, findings))
+        });
+        checked.expect("errors of a simulation are part of its result")
     }
 
     /// Runs the check on disk, for a state space that exceeds [`Check::memory`] or for a resumable run.
@@ -862,7 +869,7 @@ impl<M: Searchable> Check<M> {
     ///
     /// If the files cannot be opened, or are the checkpoint of another search. A full disk is a limit, not an error.
     pub fn run_on_disk(self, disk: &Disk) -> Result<Checked<M>, SearchError> {
-        self.run_on(&Backend::Disk(disk.clone()))
+        self.run_on(Backend::Disk(disk.clone()))
     }
 
     /// Runs the check as one process of a distributed search. All processes must make the same call.
@@ -872,16 +879,20 @@ impl<M: Searchable> Check<M> {
     /// If a process is lost or runs another search, or a checkpoint cannot be used. All later searches then fail too.
     #[cfg(feature = "distributed")]
     pub fn run_distributed(self, process: &Process) -> Result<Checked<M>, SearchError> {
-        self.run_on(&Backend::Distributed(process.clone()))
+        self.run_on(Backend::Distributed(process.clone()))
     }
 
-    fn run_on(self, backend: &Backend) -> Result<Checked<M>, SearchError> {
+    fn run_on(self, backend: Backend) -> Result<Checked<M>, SearchError> {
         let name = self.definition.name.clone();
+        Checked::of(name, move |job| self.search(job, &backend))
+    }
+
+    fn search(
+        self,
+        job: Job<'_>,
+        backend: &Backend,
+    ) -> Result<(Description<'static>, Findings), SearchError> {
         let mut model = Typed::owned(self.model, self.definition);
-        let job = Job {
-            model: &name,
-            variant: None,
-        };
         let mut search = Search::new(job, &self.limits, &*self.observer);
         search.max_depth = self.max_depth;
         search.wants_examples = true;
@@ -899,8 +910,7 @@ impl<M: Searchable> Check<M> {
             seed: self.seed,
         });
         let describe = &mut |bounds: &[_]| describe(&mut model, self.options, bounds);
-        let (model, findings) = plan.check(describe, open)?;
-        Ok(Checked::new(&model, job, findings))
+        plan.check(describe, open)
     }
 
     /// Sets a function that constructs actions from log lines, for arguments that [`Model::actions`] cannot enumerate.
@@ -965,7 +975,8 @@ impl<M: Searchable> Check<M> {
 
     pub(crate) fn rerun_within(self, recorded: &Counterexample, limits: &Limits) -> Rerun {
         let (model, options) = self.erase();
-        crate::engine::simulation::recheck::check::rerun(model, options, recorded, limits)
+        let (recorded, limits) = (recorded.clone(), limits.clone());
+        contain(move || recheck::check::rerun(model, options, &recorded, &limits))
     }
 
     /// Returns the type-erased model and its options, and drops the limits.

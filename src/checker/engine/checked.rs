@@ -3,10 +3,13 @@
 use std::fmt::{self, Debug, Display};
 
 use concord_search::assurance::Assurance;
+use concord_search::containment::contain;
+use concord_search::counterexample::detached::DetachedPath;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::text::{States, tell_path};
 use concord_search::counterexample::walk::explain_violation;
+use concord_search::error::SearchError;
 use concord_search::limits::{Notice, Stop};
 use concord_search::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdict};
 use concord_search::omission::Omission;
@@ -225,27 +228,51 @@ impl<M: Model> Checked<M> {
 }
 
 impl<M: Searchable> Checked<M> {
-    pub(super) fn new(model: &Description<'static>, job: Job<'_>, findings: Findings) -> Self {
-        Checked {
-            paths: Self::typed_paths(&findings),
-            summary: Summary::new(model, job, findings),
-        }
+    /// Runs the check of the model with this name [on a thread of its own](contain).
+    pub(super) fn of(
+        name: String,
+        check: impl FnOnce(Job<'_>) -> Result<(Description<'static>, Findings), SearchError>
+        + Send
+        + 'static,
+    ) -> Result<Self, SearchError> {
+        let (summary, model, paths) = contain(move || {
+            let job = Job {
+                model: &name,
+                variant: None,
+            };
+            let (model, findings) = check(job)?;
+            let paths = Vec::from_iter(findings.properties.iter().map(|finding| {
+                let path = DetachedPath::new(&model, finding.path.as_ref()?);
+                Some((path, finding.cycle_start))
+            }));
+            let summary = Summary::new(&model, job, findings);
+            // A fresh description has none of the search's states, which this thread must drop.
+            Ok::<_, SearchError>((summary, model.with(|_| ()), paths))
+        })?;
+        let paths = paths.into_iter().map(|path| {
+            let (path, cycle_start) = path?;
+            Self::typed_path(&model, path, cycle_start)
+        });
+        let paths = paths.collect();
+        Ok(Checked { summary, paths })
     }
 
-    fn typed_paths(findings: &Findings) -> Paths<M> {
-        let paths = findings.properties.iter().map(|finding| {
-            let path = finding.path.as_ref()?;
-            let state = |at: usize| Some(path.states[at].value()?.get::<M::State>().clone());
-            let action = |at: usize| Some(path.actions[at].value()?.get::<M::Action>().clone());
-            let steps = (0..path.actions.len()).filter_map(|at| action(at).zip(state(at + 1)));
-            let steps: Vec<_> = steps.collect();
-            Some(Path {
-                start: state(0)?,
-                cycle_start: finding.cycle_start.filter(|at| *at < steps.len()),
-                steps,
-            })
-        });
-        paths.collect()
+    fn typed_path(
+        model: &Description<'_>,
+        mut path: DetachedPath,
+        cycle_start: Option<usize>,
+    ) -> Option<Path<M>> {
+        let start = path.states[0].value()?.get::<M::State>().clone();
+        let steps = Vec::from_iter((1..path.states.len()).filter_map(|at| {
+            let state = path.states[at].value()?.get::<M::State>().clone();
+            let action = path.take_action(model, at - 1)?;
+            Some((action.value()?.get::<M::Action>().clone(), state))
+        }));
+        Some(Path {
+            start,
+            cycle_start: cycle_start.filter(|at| *at < steps.len()),
+            steps,
+        })
     }
 }
 

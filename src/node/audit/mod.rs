@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use concord_search::containment::{STACK_BYTES, inherit};
 use concord_search::diagnostics::AUDIT_TIME;
 use concord_search::limits::Limits;
 use concord_search::readable::{counted, sorted_by_key};
@@ -42,8 +43,6 @@ const OTHER_HISTORIES: usize = 2;
 const MAX_DETOUR: usize = 6;
 /// That maximum for one further sequence of a node in Rust, whose steps cost no round trip.
 const MAX_LONG_DETOUR: usize = 48;
-/// The stack of a thread that repeats steps. A node may need as much as a main thread has.
-pub(crate) const STACK_BYTES: usize = 16 << 20;
 /// The number of times that a step with a differing answer is repeated, to distinguish randomness from hidden state.
 const REPETITIONS: usize = 25;
 /// The field of a snapshot that lists the objects that it holds twice. It is not compared, because a live node may also
@@ -151,7 +150,7 @@ pub(crate) fn audit(
 fn on_new_thread<T: Send>(run: impl FnOnce() -> Result<T, Error> + Send) -> Result<T, Error> {
     thread::scope(|scope| {
         let builder = thread::Builder::new().stack_size(STACK_BYTES);
-        let thread = builder.spawn_scoped(scope, run).map_err(|error| {
+        let thread = builder.spawn_scoped(scope, inherit(run)).map_err(|error| {
             Error::Invalid(format!("cannot start a thread for the audit: {error}"))
         })?;
         thread.join().unwrap_or_else(|panic| resume_unwind(panic))

@@ -40,7 +40,7 @@ thread_local! {
     static PRESENT: Cell<Option<Defect>> = const { Cell::new(None) };
 }
 
-/// Returns the defect that is injected into the proofs that this thread starts.
+/// Returns the defect that is injected into the proofs that this thread prepares.
 pub(super) fn current() -> Option<Defect> {
     cfg!(feature = "defects").then(|| PRESENT.get()).flatten()
 }

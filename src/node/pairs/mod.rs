@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 use concord_checker::Check;
 use concord_checker::cluster::ClusterBounds;
 use concord_checker::extension::CheckExtension as _;
+use concord_search::containment::{STACK_BYTES, inherit};
 use concord_search::limits::Limits;
 use concord_search::model::{Bounds, Checkable as _};
 use concord_search::omission::Omission;
@@ -33,7 +34,6 @@ use self::pause::Pause;
 use self::system::System;
 pub use self::verify::NOT_INDUCTIVE;
 use crate::activity::replies;
-use crate::audit::STACK_BYTES;
 use crate::cluster::{Adapter, Call};
 use crate::diagnostics::Diagnostics;
 use crate::properties::Features;
@@ -72,6 +72,7 @@ pub(crate) fn with_prover(
         features: features.clone(),
         current: Mutex::default(),
         activity: Mutex::default(),
+        defect: defects::current(),
     });
     check.prover(move |model| {
         Arc::new(Pairs {
@@ -91,6 +92,8 @@ struct Shared {
     current: Mutex<Option<Current>>,
     /// The facts of the latest proof. Its steps include those of every execution.
     activity: Mutex<Activity>,
+    /// The defect that a test has injected into the thread that built the check.
+    defect: Option<defects::Defect>,
 }
 
 /// The prover of a cluster under fixed bounds.
@@ -172,7 +175,9 @@ impl Pairs {
             })?;
             Ok(Verified { table, proof })
         };
-        let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
+        let thread = thread::Builder::new()
+            .stack_size(STACK_BYTES)
+            .spawn(inherit(work));
         let thread = thread.map_err(|error| format!("cannot start a thread: {error}"))?;
         // A thread that has already ended is joined later.
         let _ = signals.recv();
@@ -223,7 +228,8 @@ impl Prover for Pairs {
         let mut current = self.current();
         current.take_if(|current| current.problem != problem);
         let current = current.get_or_insert_with(|| {
-            let (attempt, worker) = match self.spawn(properties, max_iterations) {
+            let spawn = || self.spawn(properties, max_iterations);
+            let (attempt, worker) = match defects::with(self.shared.defect, spawn) {
                 Ok(worker) => (Attempt::Paused(Duration::ZERO), Some(worker)),
                 Err(why) => (Attempt::Failed(why), None),
             };

@@ -3,6 +3,7 @@
 pub mod abbreviations;
 mod breach;
 mod cause;
+pub mod detached;
 pub mod discovery;
 pub mod earlier_releases;
 pub mod explanation;

@@ -15,7 +15,7 @@ use super::{
     Action, Bound, Bounds, Checkable, Claim, Condition, Deepening, Lane, Mark, ModelExtension as _,
     Predicate,
 };
-use crate::digest::{digest, to_json};
+use crate::digest::{Sets, digest_erased, to_json};
 use crate::fairness::Instance;
 use crate::identifier::Identifier;
 use crate::memo::{Learner, Machine};
@@ -117,7 +117,9 @@ pub trait Declared {
     fn encode(&self, action: &dyn AnyValue) -> serde_json::Result<Value>;
     fn decode(&self, action: &Value) -> serde_json::Result<Rc<dyn AnyValue>>;
     fn write_identity(&self, action: &dyn AnyValue, out: &mut Vec<u8>);
-    fn digest(&self, state: &dyn AnyValue) -> String;
+    /// Returns a copy of an action that can move to another thread.
+    fn detach(&self, action: &dyn AnyValue) -> Box<dyn AnyValue + Send>;
+    fn digest(&self, state: &dyn AnyValue, sets: Sets) -> String;
     fn readable(&self, state: &dyn AnyValue) -> Value;
     fn views(&self, state: &dyn AnyValue) -> Vec<(String, String)>;
     fn label(&self, state: &dyn AnyValue) -> Option<String>;
@@ -195,8 +197,13 @@ impl<M: Checkable> Declared for M {
         serde_json::to_writer(out, action.get::<M::Action>()).expect(SERIALIZABLE);
     }
 
-    fn digest(&self, state: &dyn AnyValue) -> String {
-        digest(state.get::<M::State>())
+    fn detach(&self, action: &dyn AnyValue) -> Box<dyn AnyValue + Send> {
+        Box::new(action.get::<M::Action>().clone())
+    }
+
+    fn digest(&self, state: &dyn AnyValue, sets: Sets) -> String {
+        let state = state.get::<M::State>();
+        digest_erased(state, state, sets)
     }
 
     fn readable(&self, state: &dyn AnyValue) -> Value {

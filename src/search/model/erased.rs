@@ -252,7 +252,7 @@ impl Action {
 
     /// Returns the action's index in its state's action list, or a reserved value for a pseudo-action. Saved
     /// counterexamples use it for actions that have no JSON form.
-    pub(super) fn position(&self) -> u32 {
+    pub(crate) fn position(&self) -> u32 {
         match self {
             Action::Listed(_, position) => *position,
             Action::Stutter => u32::MAX,

@@ -38,6 +38,7 @@ pub use definition::{
 pub use description::{
     BoundaryPolicy, COMPUTABLE, Description, Mode, Options, SYMMETRY_WITH_LIVENESS,
 };
+pub(crate) use erased::AnyValue;
 pub use erased::Searchable;
 pub use erased::{Action, DynModel, DynSearch, State};
 pub use extension::ModelExtension;

@@ -13,7 +13,7 @@ use super::erased::AnyValue;
 use super::logged::CONSTRUCTED;
 use super::mark::mark_of;
 use super::{Action, Description, State};
-use crate::digest::digest;
+use crate::digest::{Sets, debug_text, digest_erased};
 use crate::invalid::{in_model, refuse};
 use crate::panics::catch_panic;
 use crate::readable;
@@ -93,16 +93,22 @@ impl Description<'_> {
 
     /// Returns the digest that identifies a state in saved files.
     pub fn digest(&self, state: &State) -> String {
+        self.digest_with(state, Sets::Sorted)
+    }
+
+    fn digest_with(&self, state: &State, sets: Sets) -> String {
         match self.model.declared().zip(state.value()) {
-            Some((model, state)) => model.digest(state),
-            None => text_digest(state),
+            Some((model, state)) => model.digest(state, sets),
+            None => text_digest(state, sets),
         }
     }
 
-    /// Returns whether `saved` is the digest of `state`. Also accepts the digest of its `Debug` text, which earlier
-    /// releases saved for clusters.
+    /// Returns whether `saved` is the digest of `state`. Also accepts the digests of earlier releases, which sorted no
+    /// sets, and at first digested the `Debug` text of clusters.
     pub fn has_digest(&self, state: &State, saved: &str) -> bool {
-        self.digest(state) == saved || text_digest(state) == saved
+        self.digest(state) == saved
+            || self.digest_with(state, Sets::AsListed) == saved
+            || text_digest(state, Sets::AsListed) == saved
     }
 
     /// Returns a state as counterexamples display it.
@@ -231,6 +237,7 @@ impl Description<'_> {
     }
 }
 
-fn text_digest(state: &State) -> String {
-    digest(&in_model("the text of a state", || format!("{state:?}")))
+fn text_digest(state: &State, sets: Sets) -> String {
+    let text = debug_text(state, sets);
+    digest_erased(&text, &text, Sets::AsListed)
 }

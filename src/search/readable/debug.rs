@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{NAME, is_lossless, object, object_of};
+use super::{NAME, is_lossless, object, object_of, sorted_by_key};
 
 /// Maximum length of a tuple that stays one string in a readable value.
 const LONGEST: usize = 60;
@@ -134,6 +134,41 @@ pub fn groups(text: &str) -> Vec<(Vec<String>, bool)> {
         groups.push((path, group.open == b'{' && group.head.is_empty()));
     }
     groups
+}
+
+/// Sorts the items of each set and map in `Debug` text on one line, and changes nothing else. Passes the length and the
+/// text of each set with several elements to `visit`.
+pub(crate) fn sort_sets(text: &str, visit: &mut dyn FnMut(usize, &str)) -> String {
+    let mut sorted = text.to_owned();
+    // For each open bracket: the offsets of it and of its commas, and whether its items have keys.
+    let mut open: Vec<(Vec<usize>, bool)> = Vec::new();
+    for (at, mark) in marks(text) {
+        match (mark, open.last_mut()) {
+            _ if is_open(mark) => open.push((vec![at], false)),
+            (_, None) => {}
+            (b',', Some((bounds, _))) => bounds.push(at),
+            (b':', Some((_, has_keys))) => *has_keys = true,
+            (_, Some((bounds, has_keys))) => {
+                bounds.push(at);
+                let inside = bounds[0] + 1..at;
+                // A struct has a space after its brace.
+                if mark == b'}' && bounds.len() > 2 && !text[inside.clone()].starts_with(' ') {
+                    let items = bounds.windows(2).map(|it| sorted[it[0] + 1..it[1]].trim());
+                    // Shorter items come first, so that numbers keep the order of a `BTreeSet`.
+                    let items = sorted_by_key(items, |item| (item.len(), *item)).join(", ");
+                    if !*has_keys {
+                        visit(bounds.len() - 1, &items);
+                    }
+                    // A custom format may have other separators, and the offsets must stay valid.
+                    if items.len() == inside.len() {
+                        sorted.replace_range(inside, &items);
+                    }
+                }
+                open.pop();
+            }
+        }
+    }
+    sorted
 }
 
 /// Unescapes a string or character literal.

@@ -1,9 +1,9 @@
-//! A panic in a destructor of the checked code fails the check or aborts the process, and a destructor that does not panic changes nothing.
+//! A panic in a destructor of the checked code fails the check, and a destructor that does not panic changes nothing.
 
 use std::borrow::Cow;
-use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
-use std::{env, fs, thread};
+use std::{env, fs};
 
 use concord_checker::Check;
 use concord_checker::cluster::{
@@ -17,19 +17,13 @@ use concord_cli::command_with;
 use concord_cli::console::with_process_console;
 use concord_node::{Context, Node, Nodes, Scenario};
 use concord_search::disk::Disk;
+use concord_search::invalid::panic_message;
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 use stateright::actor::{Actor, ActorModel, Id, Out};
 
 const MESSAGE: &str = "dropped before a flush";
 const SEED: u64 = 1;
-/// The variable that selects the one check of a test that a child process runs.
-const CASE: &str = "CONCORD_TEST_CASE";
-
-thread_local! {
-    /// The number of checks that this thread's test has passed to [`Culprit::assert_reported`].
-    static CASES: Cell<usize> = const { Cell::new(0) };
-}
 
 /// A number whose destructor may insist that it is zero.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -60,36 +54,16 @@ impl Culprit {
         Buffer { pending, insists }
     }
 
-    /// Asserts that a check passes exactly if no destructor panics. One that may abort runs in a child process.
+    /// Asserts that a check passes exactly if no destructor panics.
     #[track_caller]
     fn assert_reported(self, check: impl FnOnce() -> String) {
-        let case = CASES.replace(CASES.get() + 1).to_string();
-        if let Ok(selected) = env::var(CASE) {
-            if selected == case {
-                println!("{}", check());
-            }
-            return;
-        }
-        let has_failed = |text: &str| text.contains("error") || text.contains("violated");
-        if self == Culprit::Nothing {
-            let text = check();
-            assert!(!has_failed(&text), "seed {SEED}: {text}");
-            return;
-        }
-        let output = Command::new(env::current_exe().unwrap())
-            .args([thread::current().name().unwrap(), "--exact", "--nocapture"])
-            .env(CASE, &case)
-            .output()
-            .unwrap();
-        let text = String::from_utf8_lossy(&output.stdout);
-        let is_reported = if output.status.success() {
-            has_failed(&text) && text.contains(MESSAGE)
-        } else {
-            String::from_utf8_lossy(&output.stderr).contains("panicked")
-        };
+        let text = catch_unwind(AssertUnwindSafe(check))
+            .unwrap_or_else(|panic| format!("error: {}", panic_message(&*panic)));
+        let has_failed = text.contains("error") || text.contains("violated");
+        let is_guilty = self != Culprit::Nothing;
         assert!(
-            is_reported,
-            "{self:?}, case {case}, seed {SEED}: {output:?}"
+            has_failed == is_guilty && text.contains(MESSAGE) == is_guilty,
+            "{self:?}, seed {SEED}: {text}"
         );
     }
 }
@@ -228,7 +202,9 @@ fn panicking_destructor_of_a_node_is_reported() {
     for culprit in [Culprit::Nothing, Culprit::State] {
         for new in [Nodes::<Buffer>::cloned, Nodes::replayed] {
             let nodes = || new(Scenario::without_faults().clients([[1], [2]])).config(culprit);
-            culprit.assert_reported(|| nodes().run().to_string());
+            for threads in [1, 2] {
+                culprit.assert_reported(|| nodes().check().threads(threads).run().to_string());
+            }
             culprit.assert_reported(|| nodes().simulate(Walks::new(SEED, 4, 20)).to_string());
         }
     }

@@ -11,6 +11,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, Scope as ThreadScope, ScopedJoinHandle};
 use std::time::Duration;
 
+use concord_search::containment::{STACK_BYTES, halt_if_abandoned, inherit};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::diagnostics::AuditReport;
 use concord_search::error::SearchError;
@@ -38,8 +39,6 @@ const MAX_GROUPS: usize = 8;
 const AUDITED_WALKS: usize = 4;
 /// The number of undecided walks after a search that are an omission. Fewer can all be undecided by chance.
 const MIN_UNDECIDED_WALKS: u64 = 20;
-/// The stack of a thread that runs nodes. A node may need as much as a main thread has.
-const STACK_BYTES: usize = 16 << 20;
 /// The time for shrinking all findings, unless the user has set a timeout.
 const DEFAULT_SHRINK_TIME: Duration = Duration::from_secs(30);
 /// The share of the user's timeout after which the walks leave the rest to the shrinking of their findings.
@@ -124,7 +123,7 @@ pub(crate) fn spawn<'s, T: Send + 's>(
     work: impl FnOnce() -> T + Send + 's,
 ) -> ScopedJoinHandle<'s, T> {
     let builder = thread::Builder::new().stack_size(STACK_BYTES);
-    let thread = builder.spawn_scoped(threads, work);
+    let thread = builder.spawn_scoped(threads, inherit(work));
     thread.unwrap_or_else(|error| refuse(format_args!("cannot start a thread: {error}")))
 }
 
@@ -320,6 +319,7 @@ impl Campaign<'_> {
                 let sender = sender.clone();
                 spawn(scope, move || {
                     loop {
+                        halt_if_abandoned();
                         let number = next.fetch_add(1, Ordering::Relaxed);
                         if number >= count || (walker.is_cancelled)() {
                             return;
@@ -361,6 +361,7 @@ impl Campaign<'_> {
                     clock.expire();
                 }
                 if clock.elapsed() >= shown + PROGRESS_INTERVAL {
+                    halt_if_abandoned();
                     shown = clock.elapsed();
                     observer.progress(&tally.progress(count, shown));
                 }

@@ -5,6 +5,7 @@ mod identity;
 mod mistakes;
 mod properties;
 mod rerun;
+mod set_order;
 
 use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};

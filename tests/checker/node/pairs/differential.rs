@@ -179,8 +179,8 @@ fn verifier_rejects_the_invariants_of_injected_bugs() {
     for (defect, change) in defects {
         let case = gossip_with(change);
         // Without liveness, no property fails on the wrong invariant first.
-        let check = case.check().method(Method::Pairs).safety_only();
-        let checked = with_defect(Some(defect), || check.run());
+        let check = with_defect(Some(defect), || case.check());
+        let checked = check.method(Method::Pairs).safety_only().run();
         assert!(
             checked.to_string().contains(NOT_INDUCTIVE),
             "{defect:?}: {checked}"
