@@ -41,9 +41,6 @@ enum Stage {
 }
 
 /// An engine that a sync can update: [`Engine`] or [`SharedEngine`](crate::shell::SharedEngine).
-///
-/// An implementation follows a restored store only if it overrides the three provided methods. Otherwise a sync sees
-/// only its version.
 pub trait Follower {
     /// Returns the catalog version of the current table.
     fn version(&self) -> u64;
@@ -60,18 +57,18 @@ pub trait Follower {
     /// The errors of [`Engine::apply_delta`].
     fn apply_delta(&mut self, delta: &Delta) -> Result<(), Error>;
 
-    /// Returns a copy of the engine, which a sync compares with the catalog.
-    fn to_engine(&self) -> Option<Engine> {
-        None
-    }
+    /// Returns a copy of the engine, which a sync compares with the catalog. With `None`, a sync sees only the version, and
+    /// misses a restore of the store as upstream does (H8).
+    fn to_engine(&self) -> Option<Engine>;
 
     /// Calls [`Engine::confirm`], unless the table has changed since [`Self::to_engine`] returned `seen`.
-    fn confirm_table(&mut self, _seen: &Engine, _table: TableId) {}
+    fn confirm_table(&mut self, seen: &Engine, table: TableId);
 
     /// Calls [`Engine::reload`].
-    fn reload_table(&mut self, _seen: u64, snapshot: &Snapshot) -> Result<(), Error> {
-        self.apply_snapshot(snapshot.version, &snapshot.routes)
-    }
+    ///
+    /// # Errors
+    /// The errors of that method.
+    fn reload_table(&mut self, seen: u64, snapshot: &Snapshot) -> Result<(), Error>;
 }
 
 impl Follower for Engine {
