@@ -100,7 +100,7 @@ type Node[D, V any] struct {
 	instances      map[int]nodeInstance[D, V]
 	// The number of ids that the node has drawn, or nil if the command does not count them.
 	freshIDs *int
-	// The seed of the order of fresh ids, which only a walk has.
+	// The seed of the order of fresh ids, unless they have the first order.
 	idSeed     *uint32
 	realTimers realTimerProfile
 	// The work that was running before Run, or "".

@@ -76,7 +76,7 @@ class Node {
   #drawn = [];
   /** @type {number | undefined} The number of ids that the node has drawn, if the command counts them. */
   #freshIds;
-  /** @type {number | undefined} The seed of the order of fresh ids, which only a walk has. */
+  /** @type {number | undefined} The seed of the order of fresh ids, unless they have the first order. */
   #idSeed;
   #isHandling = false;
   /** @type {number | undefined} */
