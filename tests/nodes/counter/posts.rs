@@ -231,7 +231,11 @@ fn likes_of_an_earlier_release_keep_their_counts_and_are_taken_back_anywhere() {
     restore("a");
     pair.restart(true);
     pair.await_stats(&stats(2, 0, 0, 0));
-    assert_eq!(pair.refusal(0, "unlike", &like("a2")), "not_found");
+    until(|| match pair.ask(0, "status", json!({})) {
+        status if status["complete"] == true => Ok(()),
+        status => Err(status.to_string()),
+    });
+    assert_eq!(pair.ask(0, "unlike", like("a2")), 2);
     assert_eq!(pair.ask(0, "like", like("a2")), 3);
     pair.close();
 }
@@ -250,6 +254,7 @@ fn like_of_an_earlier_release_is_not_taken_back_before_the_node_has_caught_up() 
     assert_eq!(pair.refusal(0, "unlike", &like("b1")), "catching_up");
     assert_eq!(pair.ask(0, "like", like("new")), 5);
     assert_eq!(pair.ask(0, "unlike", like("new")), 4);
+    assert_eq!(pair.refusal(0, "unlike", &like("new")), "not_found");
 }
 
 #[test]

@@ -100,7 +100,10 @@ impl Posts {
         // A refusal must precede the change.
         let readable = self.recorded.counter.ensure_readable(likes);
         readable.map_err(RequestError::Call)?;
-        self.change(&like, direction)?;
+        // A client may repeat an `unlike` whose response it has missed.
+        if direction == Direction::Incr || !self.recorded.is_taken_back(&like)? {
+            self.change(&like, direction)?;
+        }
         Ok(Returns::Count(self.recorded.read(likes)?))
     }
 

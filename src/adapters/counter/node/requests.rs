@@ -444,6 +444,13 @@ impl TracedCounter {
         Ok(has_changed)
     }
 
+    /// Returns whether an action has been taken back. A node that has yet to catch up cannot tell, because it may have
+    /// started from a backup that lacks a later addition.
+    pub(super) fn is_taken_back(&self, action: &Action) -> Result<bool, RequestError> {
+        let engine = self.counter.locked();
+        Ok(has_caught_up(&engine) && engine.check(action.is_taken_back(&engine.storage))?)
+    }
+
     pub(super) fn commit(&self) -> Result<(), RequestError> {
         self.request(
             "commit",
@@ -465,13 +472,17 @@ impl TracedCounter {
     }
 }
 
+/// Returns whether the node has been complete since its start.
+fn has_caught_up(engine: &Engine) -> bool {
+    engine.has_caught_up || engine.replica.is_complete()
+}
+
 /// Fails if a removal could miss a lost tag, or take back an action that only an outdated backup still has.
 fn admit_removal(engine: &Engine, action: &Action) -> Result<(), CallError> {
     if engine.replica.refuses_removal(action) {
         return Err(CallError::Repairing);
     }
-    let has_caught_up = engine.has_caught_up || engine.replica.is_complete();
-    if !has_caught_up && engine.check(action.may_be_outdated(&engine.storage))? {
+    if !has_caught_up(engine) && engine.check(action.may_be_outdated(&engine.storage))? {
         return Err(CallError::CatchingUp);
     }
     Ok(())

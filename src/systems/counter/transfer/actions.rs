@@ -138,6 +138,18 @@ impl Action {
         Ok(tags.any(|(key, _)| noted_revision(&known, key).is_some()))
     }
 
+    /// Returns whether the action was added, and a removal has taken back each of its known additions.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn is_taken_back<T: Table>(&self, table: &T) -> Result<bool, T::Error> {
+        let known = read(table, std::slice::from_ref(self))?;
+        let is_void = |key, priority| priority == VOID && writer_of(key).starts_with(RECORDED);
+        let mut tags = self.tags_of_id(&known).peekable();
+        let was_added = tags.peek().is_some();
+        Ok(was_added && tags.all(|(key, priority)| !is_live(priority) && !is_void(key, priority)))
+    }
+
     /// Returns the action to which an entry belongs, if any.
     fn of_entry(key: &str) -> Option<Self> {
         let (rest, last) = key.strip_suffix(SHARED)?.rsplit_once('/')?;
