@@ -425,7 +425,7 @@ fn saved_value_survives_crashes_but_no_data_loss() {
 #[test]
 fn huge_message_of_a_failed_assertion_is_abridged() {
     let checked = find(nodes(cluster(1), |_, _, context| {
-        context.assert(false, &"x".repeat(100_000));
+        context.assert(false, "x".repeat(100_000));
     }));
     violation(&checked, "assertions", "xxx");
     assert!(checked.to_string().len() < 5_000);
