@@ -140,6 +140,7 @@ fn symbolic_form_imports_no_native_variant() {
 #[test]
 fn type_without_a_known_instance_reserves_the_names_of_its_trait_methods() {
     let text = expansion(quote! {
+        /// A type whose bound rules out the usual instance.
         pub struct Pair<T: Join>(T);
         impl<T: Join> Pair<T> { fn own(&self) {} }
         impl<T: Join> Join for Pair<T> { fn join(&self) {} fn own(&self) {} }
