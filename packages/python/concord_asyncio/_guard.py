@@ -62,6 +62,9 @@ def enter_exit() -> None:
     global _phase
     _phase = _Phase.EXIT
     _failures.exit_with = _deny
+    # No guard sees the writes of a handler that is written in C, such as that of `readline`.
+    atexit._clear()
+    atexit.register(_keep_objects)
 
 
 def _deny(_: Body) -> NoReturn:
@@ -93,7 +96,8 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     elif event == "import":
         # Only the event of an extension module has a file.
         package = arguments[0].partition(".")[0]
-        if arguments[1] and package not in sys.stdlib_module_names:
+        is_guarded = package in sys.stdlib_module_names and package != "readline"
+        if arguments[1] and not is_guarded:
             native_packages.add(package)
     elif event == "ctypes.dlsym":
         native_packages.add("ctypes")
@@ -110,7 +114,7 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
 def _is_of_interpreter(caller: FrameType | None) -> bool:
     """Returns whether an event comes from opening the main script, or from caching bytecode."""
     if caller is None:
-        # A built-in function that `atexit` calls has no frame either.
+        # A built-in function that a finalizer calls has no frame either.
         return _phase is not _Phase.EXIT
     return caller.f_code.co_filename.startswith("<frozen importlib")
 
@@ -141,7 +145,6 @@ def install() -> None:
             setattr(ssl.SSLContext, name, refusal("TLS", "turn it off for the check"))
     # The program may also exit during its import. This runs before every handler of `atexit`.
     threading._register_atexit(enter_exit)  # type: ignore[attr-defined]
-    atexit.register(_keep_objects)
     # These hooks would run in the router and the user's folder, at the runtime's own forks.
     replace(os, register_at_fork=lambda **_: None)
     sys.addaudithook(_audit)

@@ -131,7 +131,7 @@ def test_each_node_has_its_own_logs_from_the_import(tools: Tools, tmp_path: Path
 @pytest.mark.parametrize("early_exit", ["", "raise SystemExit(7)"])
 def test_cleanup_spares_the_users_folder(tools: Tools, tmp_path: Path, early_exit: str) -> None:
     statements = """
-import atexit, sqlite3, weakref
+import atexit, readline, sqlite3, weakref
 class Late:
     def __call__(self, name): pass
     def __del__(self, link=os.symlink): link("absent", "destructor")
@@ -141,6 +141,7 @@ atexit.register(os.system, "mkdir command")
 atexit.register(sqlite3.connect, "database")
 atexit.register(sqlite3.connect("").execute, "VACUUM INTO 'copy'")
 atexit.register(os.mkdir, "atexit")
+atexit.register(readline.write_history_file, "history")
 weakref.finalize(os, os.mkdir, "finalize")
 """
     source = TEMPLATE.format(statements=statements + early_exit, files={})
