@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::hash::Hash;
+use std::sync::Arc;
 
 use concord_search::readable;
 use foldhash::fast::RandomState;
@@ -24,8 +25,15 @@ pub(crate) fn show<N: Debug>(node: &N) -> Json {
     Json::new(readable::unnamed(readable::lossless(|| readable::of(node))))
 }
 
-/// The distinct nodes so far, each with its readable form.
-pub(crate) struct Clones<N>(IndexMap<N, Json, RandomState>);
+fn sorted_text(node: &dyn Debug) -> Option<Arc<str>> {
+    let text = format!("{node:?}");
+    let mut has_set = false;
+    let sorted = readable::sort_sets(&text, &mut |_, _| has_set = true);
+    (has_set && sorted != text).then(|| sorted.into())
+}
+
+/// The distinct nodes so far, each with its readable form and its [`Snapshot::sorted_text`].
+pub(crate) struct Clones<N>(IndexMap<N, (Json, Option<Arc<str>>), RandomState>);
 
 impl<N> Default for Clones<N> {
     fn default() -> Self {
@@ -42,11 +50,16 @@ impl<N: Clone + Eq + Hash + Debug + Send> Snapshots<N> for Clones<N> {
             index
         } else {
             drop(N::clone(&node));
-            let state = show(&node);
-            self.0.insert_full(node, state).0
+            let forms = (show(&node), sorted_text(&node));
+            self.0.insert_full(node, forms).0
         };
-        status.state = Some(self.0[index].clone());
-        status.snapshot = Some(Snapshot { index, hash });
+        let (state, sorted_text) = self.0[index].clone();
+        status.state = Some(state);
+        status.snapshot = Some(Snapshot {
+            index,
+            hash,
+            sorted_text,
+        });
         status.key = None;
     }
 

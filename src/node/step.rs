@@ -221,6 +221,9 @@ impl Timer {
 pub struct Snapshot {
     pub(crate) index: usize,
     pub(crate) hash: u64,
+    /// The node's `Debug` text with sorted sets, if they are not in that order. A digest learns from it which arrays of
+    /// [`Status::state`] are sets, whose order may be random.
+    pub(crate) sorted_text: Option<Arc<str>>,
 }
 
 impl Hash for Snapshot {
@@ -276,6 +279,9 @@ impl Debug for Status {
         }
         if self.fresh_ids > 0 {
             fields.field("fresh_ids", &self.fresh_ids);
+        }
+        if let Some(text) = self.snapshot.iter().find_map(|it| it.sorted_text.as_ref()) {
+            fields.field("node", &format_args!("{text}"));
         }
         fields.finish()
     }

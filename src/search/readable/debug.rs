@@ -138,7 +138,7 @@ pub fn groups(text: &str) -> Vec<(Vec<String>, bool)> {
 
 /// Sorts the items of each set and map in `Debug` text on one line, and changes nothing else. Passes the length and the
 /// text of each set with several elements to `visit`.
-pub(crate) fn sort_sets(text: &str, visit: &mut dyn FnMut(usize, &str)) -> String {
+pub fn sort_sets(text: &str, visit: &mut dyn FnMut(usize, &str)) -> String {
     let mut sorted = text.to_owned();
     // For each open bracket: the offsets of it and of its commas, and whether its items have keys.
     let mut open: Vec<(Vec<usize>, bool)> = Vec::new();

@@ -20,7 +20,7 @@ use serde_json::{Map, Value};
 
 pub use bounds::{bound, bounds};
 pub use changes::{changes, compact, edits, first_changes, lines, short};
-pub(crate) use debug::sort_sets;
+pub use debug::sort_sets;
 pub use debug::{groups, typed};
 pub use escape::{visible, visible_lines};
 pub use patch::{apply, nulls, patch, set_null};

@@ -1,11 +1,13 @@
 //! An unchanged model confirms its counterexample although its sets print in random order, and a changed one does not.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::process::Command;
 use std::{env, fs};
 
 use concord_checker::Check;
 use concord_checker::cluster::{ClientProgram, ClusterBounds, Outbox, Replica, replicas};
+use concord_node::{Context, Node, Nodes, Scenario};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::RerunKind;
 use concord_search::model::Searchable;
@@ -121,6 +123,42 @@ impl<const IS_CHANGED: bool> Replica for Relay<IS_CHANGED> {
     }
 }
 
+/// A node, whose digest comes from the readable form of its `Debug` text.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Collector(Heard);
+
+impl Node for Collector {
+    type Call = Vec<u8>;
+    type Reply = ();
+    type Message = ();
+    type Timer = ();
+    type View = usize;
+
+    fn start(_: &mut Context<Self>) -> Self {
+        Collector(Heard::default())
+    }
+
+    fn call(&mut self, id: u32, items: Vec<u8>, context: &mut Context<Self>) {
+        self.0.add(&Set::from_iter(items), *context.config());
+        context.reply(id, ());
+    }
+
+    fn receive(&mut self, _: usize, (): (), _: &mut Context<Self>) {}
+
+    fn view(&self) -> usize {
+        self.0.sets.len()
+    }
+}
+
+fn nodes(seed: u64, is_changed: bool) -> Check<impl Searchable> {
+    let calls = sets(seed).map(|set| BTreeSet::from_iter(set.iter().copied()));
+    let scenario = Scenario::without_faults().clients([calls]).converges(false);
+    let nodes = Nodes::<Collector>::cloned(scenario).config(is_changed);
+    nodes
+        .invariant(PROPERTY, |views| views[0] < Some(2))
+        .check()
+}
+
 fn plain(seed: u64, is_changed: bool) -> Check<impl Searchable> {
     Check::new(Listener { seed, is_changed }).always(PROPERTY, |_, heard| heard.sets.len() < 2)
 }
@@ -147,26 +185,28 @@ fn find(check: Check<impl Searchable>) -> Counterexample {
     found.unwrap_or_else(|| panic!("{checked}")).clone()
 }
 
-fn assert_replays(saved: &[[Counterexample; 3]]) {
-    for (seed, [of_plain, of_actors, of_cluster]) in (0..).zip(saved) {
+fn assert_replays(saved: &[[Counterexample; 4]]) {
+    for (seed, [of_plain, of_actors, of_cluster, of_nodes]) in (0..).zip(saved) {
         let unchanged = [
             plain(seed, false).rerun(of_plain).kind,
             actors(seed, false).rerun(of_actors).kind,
             cluster::<false>(seed).rerun(of_cluster).kind,
+            nodes(seed, false).rerun(of_nodes).kind,
         ];
         assert_eq!(
             unchanged,
-            [const { RerunKind::Confirmed }; 3],
+            [const { RerunKind::Confirmed }; 4],
             "seed {seed}"
         );
         let changed = [
             plain(seed, true).rerun(of_plain).kind,
             actors(seed, true).rerun(of_actors).kind,
             cluster::<true>(seed).rerun(of_cluster).kind,
+            nodes(seed, true).rerun(of_nodes).kind,
         ];
         assert_eq!(
             changed,
-            [const { RerunKind::StatesDiffer }; 3],
+            [const { RerunKind::StatesDiffer }; 4],
             "seed {seed}"
         );
     }
@@ -183,6 +223,7 @@ fn only_an_unchanged_model_confirms_its_counterexample() {
             find(plain(seed, false)),
             find(actors(seed, false)),
             find(cluster::<false>(seed)),
+            find(nodes(seed, false)),
         ]
     }));
     assert_replays(&saved);
