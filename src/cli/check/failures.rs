@@ -299,8 +299,10 @@ fn extent(check: &Check, run: &Run) -> String {
         Some(Stop::States) => "the checker's maximum number of states",
         Some(Stop::Time) => "--timeout",
         Some(Stop::Memory) if check.disk().is_some() => "--memory or the disk",
-        Some(Stop::Memory) if check.memory.is_none() => "the available memory (see `ulimit`)",
-        Some(Stop::Memory) => "--memory",
+        Some(Stop::Memory) if check.memory.is_some() => "--memory",
+        // A cut names the default limit.
+        Some(Stop::Memory) if !run.cuts.is_empty() => "the memory limit",
+        Some(Stop::Memory) => "the available memory (see `ulimit`)",
         Some(Stop::Interrupt) => "an interrupt",
         None if run.strategy == Strategy::Simulation => "the number of walks",
         None => "no limit",

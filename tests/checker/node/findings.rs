@@ -107,12 +107,16 @@ fn walks_name_an_added_liveness_property_as_unchecked() {
 #[ignore = "long"]
 fn findings_name_the_methods_that_checked_each_property() {
     let open = || Nodes::<Announcer>::cloned(Scenario::without_faults()).check();
-    let searched = open().always("added", |_, _| true).run();
+    let searched = open()
+        .always("added", |_, _| true)
+        .eventually("live", |_, _| true)
+        .run();
     searched.assert_holds();
     assert_eq!(searched.checked_by("converges"), ["bfs", "simulation"]);
-    assert_eq!(searched.checked_by("added"), ["bfs"]);
+    assert_eq!(searched.checked_by("added"), ["bfs", "simulation"]);
+    assert_eq!(searched.checked_by("live"), ["bfs"]);
     let text = searched.to_string();
-    assert!(text.contains("they do not check added"), "{text}");
+    assert!(text.contains("they do not check live"), "{text}");
 
     let bounded = Nodes::<Announcer>::cloned(Scenario::without_faults().calls(0));
     let proved = bounded.check().method(Method::Pairs).run();

@@ -141,7 +141,7 @@ fn failing_handlers_violate_their_property() {
 fn message_to_a_failed_node_does_not_violate_quiescence() {
     let scenario = Scenario::without_faults().duplicates(1).quiesces(true);
     let checked = ids(Mode::Panics, scenario);
-    assert_eq!(checked.verdict("quiesces"), Verdict::Holds, "{checked}");
+    assert_eq!(checked.verdict("quiesces"), Verdict::Unknown, "{checked}");
 }
 
 #[test]

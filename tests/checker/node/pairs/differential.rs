@@ -20,7 +20,11 @@ enum Truth {
 
 fn search(case: Case, max_states: usize) -> Truth {
     let check = case.check().method(Method::Search).fail_fast();
-    let checked = check.max_states(max_states).run();
+    // Some cases have one node.
+    let checked = check
+        .allow("vacuous:converges")
+        .max_states(max_states)
+        .run();
     assert_eq!(checked.error(), None, "{case:?}");
     if is_violated(&checked) {
         Truth::Violated
