@@ -101,8 +101,9 @@ type Node[D, V any] struct {
 	// The number of ids that the node has drawn, or nil if the command does not count them.
 	freshIDs *int
 	// The seed of the order of fresh ids, unless they have the first order.
-	idSeed     *uint32
-	realTimers realTimerProfile
+	idSeed      *uint32
+	reversesIDs bool
+	realTimers  realTimerProfile
 	// The work that was running before Run, or "".
 	earlierWork string
 }
@@ -124,6 +125,7 @@ type nodeRequest struct {
 	Time                  *float64
 	FreshIDs              *int    `json:"fresh_ids"`
 	IDSeed                *uint32 `json:"id_seed"`
+	ReversedIDs           bool    `json:"reversed_ids"`
 	Instance              *int
 	Resume                bool
 	Skip                  []string
@@ -325,12 +327,16 @@ func (n *Node[D, V]) FreshID() string {
 	drawn := *n.freshIDs
 	*n.freshIDs = drawn + 1
 	index := sort.SearchStrings(n.ids, n.id)
+	// The ids go down and up in turn, so that no node can rely on their order.
+	rank := (drawn ^ 1) + 1
+	if n.reversesIDs {
+		return fmt.Sprintf("id%03d-%d", rank^511, index^7)
+	}
 	// The last dash keeps one id from being a prefix of another.
 	if n.idSeed != nil {
 		return fmt.Sprintf("id%03d-%d-%d", randomBits(*n.idSeed, 8*drawn+index)%1000, drawn, index)
 	}
-	// The ids go down and up in turn, so that no node can rely on their order.
-	return fmt.Sprintf("id%03d-%d", (drawn^1)+1, index)
+	return fmt.Sprintf("id%03d-%d", rank, index)
 }
 
 // Now returns the virtual time since the first start. A search has no later time, so Now then ends
@@ -520,6 +526,7 @@ func (n *Node[D, V]) load(request nodeRequest) (start []nodeInput) {
 	}
 	n.Durable, n.Volatile, n.timers, n.time = node.state.Durable, node.state.Volatile, node.state.Timers, node.time
 	n.freshIDs, n.idSeed = node.freshIDs, node.idSeed
+	n.reversesIDs = request.ReversedIDs
 	return start
 }
 

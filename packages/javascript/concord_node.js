@@ -78,6 +78,7 @@ class Node {
   #freshIds;
   /** @type {number | undefined} The seed of the order of fresh ids, unless they have the first order. */
   #idSeed;
+  #reversesIds = false;
   #isHandling = false;
   /** @type {number | undefined} */
   #time;
@@ -248,12 +249,14 @@ class Node {
     const drawn = this.#freshIds ?? this.#need({ unsupported: "`freshId` needs a newer release of `concord`" });
     this.#freshIds = drawn + 1;
     const index = this.nodeIds.indexOf(this.nodeId);
+    // The ids go down and up in turn, so that no node can rely on their order.
+    const rank = (drawn ^ 1) + 1;
+    if (this.#reversesIds) return `id${String(rank ^ 511).padStart(3, "0")}-${index ^ 7}`;
     // The last dash keeps one id from being a prefix of another.
     if (this.#idSeed !== undefined) {
       return `id${String(random(this.#idSeed, 8 * drawn + index) % 1000).padStart(3, "0")}-${drawn}-${index}`;
     }
-    // The ids go down and up in turn, so that no node can rely on their order.
-    return `id${String((drawn ^ 1) + 1).padStart(3, "0")}-${index}`;
+    return `id${String(rank).padStart(3, "0")}-${index}`;
   }
 
   /**
@@ -362,12 +365,13 @@ class Node {
    * Resumes or restores the node of a request. Returns its start if it is new.
    * @param {Body} request
    */
-  #load({ instance, resume, state, inputs, choices, seed, fresh_ids: freshIds, id_seed: idSeed }) {
+  #load({ instance, resume, state, inputs, choices, seed, fresh_ids: freshIds, id_seed: idSeed, reversed_ids: reversesIds }) {
     const kept = this.#instances.get(instance);
     // An instance returns only after a step that succeeds, so requests after a failure fail too.
     this.#instances.delete(instance);
     this.#freshIds = freshIds;
     this.#idSeed = idSeed ?? undefined;
+    this.#reversesIds = reversesIds ?? false;
     if (resume) {
       if (!kept) throw new Error("an earlier step of this instance has failed");
       [this.durable, this.volatile, this.#timers, this.#time, this.#freshIds, this.#idSeed] = kept;
@@ -457,6 +461,7 @@ class BackgroundWork {
   #note(type, resource) {
     if (type === "Timeout") this.#timers.push(resource);
     else if (type === "WORKER") this.#problem ??= "the program has started a worker thread";
+    else if (type === "PROCESSWRAP" && this.#isInStep) this.#problem ??= "a child process is still running after its step";
     // Every print schedules this callback.
     else if (this.#isInStep && resource.callback?.name !== "afterWriteTick") this.#hasCallbacks = true;
   }
@@ -468,6 +473,13 @@ class BackgroundWork {
    */
   watch(write) {
     this.#hook.enable();
+    // The hook does not see this timer.
+    const { waitAsync } = Atomics;
+    Atomics.waitAsync = (...parameters) => {
+      const wait = Reflect.apply(waitAsync, Atomics, parameters);
+      if (wait.async) this.#problem ??= LEFT_TIMER;
+      return wait;
+    };
     // A timer may have fired before `run`, or may be calling it.
     this.#timers = this.#timers.filter((timer) => !timer._destroyed && timer !== executionAsyncResource());
     /** @param {Body} answer */

@@ -393,7 +393,8 @@ def check_second_order_reverses_ids(project: Project) -> None:
     scenario = project.scenario(nodes=2, calls=1, crdt={"operations": 1, "merges": 1})
     start = "def start() -> None:\n"
     for comparison in ["<", ">"]:
-        ordered = f"{start}    assert node.fresh_id() {comparison} node.fresh_id()\n"
+        ids = "    ids = [node.fresh_id() for _ in range(4)]\n"
+        ordered = f"{start}{ids}    assert ids[0] {comparison} ids[3]\n"
         with project.edited((start, ordered)):
             for model in ["node/cluster", "node/crdt"]:
                 project.check(f"{model} with {comparison}", 1, scenario, model)
@@ -437,6 +438,7 @@ def check_fresh_ids(project: Project) -> None:
             ({"inputs": [draw], "fresh_ids": 2, "node": 1, "nodes": 2}, '"id004-1"'),
             ({"inputs": [restart, draw], "fresh_ids": 0, "instance": 0}, {"fresh_ids": 8}),
             ({"inputs": [draw], "instance": 0, "resume": True}, {"fresh_ids": 10}),
+            ({"inputs": [draw], "fresh_ids": 2, "id_seed": 7, "reversed_ids": True}, '"id507-7"'),
             # A walk's seed orders the ids, and an instance keeps it.
             ({"inputs": [draw], "fresh_ids": 0, "id_seed": 7}, '"id180-0-0"'),
             (

@@ -126,7 +126,7 @@ HARMLESS_WORK = {
 REFUSED_WORK = {
     "all": ["timer", "thread"],
     "python": ["short_timer", "short_thread", "future", "task", "call_later", "alarm"],
-    "javascript": ["short_timer", "then", "immediate"],
+    "javascript": ["short_timer", "then", "immediate", "process", "wait"],
     "go": ["short_thread"],
 }
 

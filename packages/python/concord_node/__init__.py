@@ -85,6 +85,7 @@ class Node:
         # The number of ids that the node has drawn, or None if the command does not count them.
         self._fresh_ids: int | None = None
         self._id_seed: int | None = None
+        self._reverses_ids = False
         self._is_handling = False
         self._time: float | None = None
         self._has_read_clock = False
@@ -197,11 +198,14 @@ class Node:
             raise _Needed({"unsupported": "`fresh_id` needs a newer release of `concord`"})
         self._fresh_ids = drawn + 1
         index = self.node_ids.index(self.node_id)
+        # The ids go down and up in turn, so that no node can rely on their order.
+        rank = (drawn ^ 1) + 1
+        if self._reverses_ids:
+            return f"id{rank ^ 511:03}-{index ^ 7}"
         # The last dash keeps one id from being a prefix of another.
         if self._id_seed is not None:
             return f"id{_random(self._id_seed, 8 * drawn + index) % 1000:03}-{drawn}-{index}"
-        # The ids go down and up in turn, so that no node can rely on their order.
-        return f"id{(drawn ^ 1) + 1:03}-{index}"
+        return f"id{rank:03}-{index}"
 
     def now(self) -> float:
         """Returns the virtual milliseconds since the first start. A search has no later time."""
@@ -312,6 +316,7 @@ class Node:
         # An instance returns only after a step that succeeds, so requests after a failure fail too.
         instance = self._instances.pop(request.get("instance", -1), None)
         self._fresh_ids, self._id_seed = request.get("fresh_ids"), request.get("id_seed")
+        self._reverses_ids = request.get("reversed_ids", False)
         if request.get("resume"):
             if instance is None:
                 raise LookupError("an earlier step of this instance has failed")

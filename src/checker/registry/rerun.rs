@@ -14,8 +14,9 @@ use super::Budget;
 use super::named::{Configured, Named, Source};
 use crate::cluster::saved_counterexamples::implied_bound;
 use crate::engine::plan::OVERTAKEN;
+use crate::engine::plan::id_order::other_order;
 use crate::engine::run::Search;
-use crate::engine::simulation::recheck::Rechecker;
+use crate::engine::simulation::recheck::{Rechecker, has_search_left};
 use crate::engine::simulation::{recording, sample};
 use crate::engine::{self, Case, Judgement};
 
@@ -84,7 +85,8 @@ impl Named {
         let first = cases[0].recorded;
         // The model of a deadlock may have one more property than that of the others.
         let deadlock = cases.iter().find(|it| it.recorded.property == NO_DEADLOCK);
-        let models = self.saved_models(deadlock.map_or(first, |it| it.recorded));
+        let recorded = deadlock.map_or(first, |it| it.recorded);
+        let models = self.saved_models(recorded);
         let Some((model, others)) = models.split_first() else {
             for case in cases {
                 case.doubt(format!("no budget of {} has the saved bounds", self.name));
@@ -101,6 +103,15 @@ impl Named {
                     if !copy.is_open() {
                         case.violated();
                     }
+                }
+            }
+            if let Some((name, value)) = other_order(model).filter(|_| has_search_left(cases)) {
+                // A model that was passed by value has only one set of bounds at a time.
+                drop(models);
+                let mut reversed = recorded.clone();
+                reversed.bounds.insert(name.to_owned(), value.into());
+                for model in self.saved_models(&reversed) {
+                    rechecker.run(&model, cases);
                 }
             }
             return;

@@ -25,8 +25,8 @@ use crate::step::{
 };
 
 const VERSION: u64 = 1;
-/// An `id_seed` under which the starter libraries reverse the usual order of the first three ids of the first
-/// four nodes. A seed needs no further support in the copies of these libraries that users have.
+/// The `id_seed` of the second order, for a program that ignores `reversed_ids`. With the hash function of the starter
+/// libraries, it reverses the first three ids of the first four nodes.
 const REVERSING_ID_SEED: u32 = 249_116_531;
 
 /// A request for a step. It is no `Value`, which would sort the keys of the node's own data.
@@ -54,6 +54,8 @@ pub(crate) struct StepRequest<'a> {
     protocol: u64,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     resume: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    reversed_ids: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     seed: Option<u32>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -208,6 +210,7 @@ impl<'a> StepRequest<'a> {
             nodes,
             protocol: VERSION,
             resume: false,
+            reversed_ids: false,
             seed: start.and_then(|(_, moment)| Some(moment?.seed)),
             skip: Vec::new(),
             state: from.and_then(|status| status.state.as_ref()),
@@ -217,6 +220,7 @@ impl<'a> StepRequest<'a> {
 
     pub(crate) fn reversing_ids(mut self, enabled: bool) -> Self {
         self.id_seed = enabled.then_some(REVERSING_ID_SEED);
+        self.reversed_ids = enabled;
         self
     }
 

@@ -10,6 +10,7 @@ use concord_checker::registry::model;
 use concord_logs::history::Model as DataType;
 use concord_node::growth::probe::set_probe_timeout;
 use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
+use concord_search::counterexample::rerun::RerunKind;
 use concord_search::model::Verdict;
 use concord_search::proof::Method;
 use serde_json::{Value, json};
@@ -296,6 +297,36 @@ fn either_order_of_ids_can_reach_a_goal() {
             ids.is_some_and(|(a, b)| (a < b) == is_ascending)
         });
         nodes.run().assert_holds();
+    }
+}
+
+#[test]
+fn every_backend_tries_both_orders_of_the_ids() {
+    let folder = TempDir::new().unwrap();
+    let checkpoint = format!("--checkpoint {}", folder.path().join("run").display());
+    for flags in ["--disk 1G", "--workers 2", &checkpoint] {
+        let models = vec![model("counter", ordered_drawers(true).check())];
+        command(models, &format!("check {flags}"), 1);
+    }
+}
+
+#[test]
+fn rerun_finds_a_bug_that_has_moved_to_the_other_order_of_ids() {
+    for is_ascending in [true, false] {
+        let folder = TempDir::new().unwrap();
+        let out = folder.path().display();
+        let check = |is_ascending| ordered_drawers(is_ascending).check();
+        let models = |is_ascending| vec![model("counter", check(is_ascending))];
+        command(models(is_ascending), &format!("check --out {out}"), 1);
+        command(
+            models(!is_ascending),
+            &format!("rerun --expect holds {out}"),
+            1,
+        );
+
+        let checked = check(is_ascending).run();
+        let rerun = check(!is_ascending).rerun(checked.counterexample("ordered").unwrap());
+        assert_eq!(rerun.kind, RerunKind::OtherPath);
     }
 }
 

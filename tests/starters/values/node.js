@@ -71,6 +71,8 @@ const BACKGROUND = {
   thread: () => new Worker("", { eval: true }),
   then: () => Promise.resolve().then(expire),
   immediate: () => setImmediate(expire),
+  process: () => require("node:child_process").exec("exit", expire),
+  wait: () => Atomics.waitAsync(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10),
 };
 
 /** @param {string} place */

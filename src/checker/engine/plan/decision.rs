@@ -18,6 +18,7 @@ use concord_search::time::{Deadline, Stopwatch, share};
 
 use super::pacing::{Pacer, SHARE};
 use super::{Change, Models, Plan};
+use crate::engine::backend::Backend;
 use crate::engine::findings::{Finding, Findings};
 use crate::engine::report::{Run, Strategy};
 use crate::engine::run::Search;
@@ -35,6 +36,7 @@ const WITNESS_WALKS: u64 = 200;
 pub(super) struct Decision<'a> {
     pub(super) plan: &'a Plan<'a>,
     pub(super) search: Search<'a>,
+    pub(super) backend: &'a Backend,
     pub(super) stopwatch: &'a dyn Stopwatch,
     /// The bounds that differ from the model's own.
     pub(super) changes: Vec<Change>,
@@ -127,7 +129,7 @@ impl Decision<'_> {
             ..self.search
         };
         let model = models.audited(&self.changes);
-        let mut accepted = search.run_on(model, self.plan.backend)?;
+        let mut accepted = search.run_on(model, self.backend)?;
         accepted.changes.clone_from(&self.changes);
         let mut partial = Vec::new();
         for deepening in model.deepening() {

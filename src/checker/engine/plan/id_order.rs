@@ -1,27 +1,34 @@
 //! Repeats a decision with the nodes' fresh ids in reverse order, because real ids are random.
 
 use concord_search::error::SearchError;
-use concord_search::model::Verdict;
+use concord_search::model::{Description, Verdict};
 use concord_search::restriction::Restriction;
 use concord_search::simulator::REVERSED_IDS;
 
-use super::Models;
 use super::decision::Decision;
-use crate::engine::backend::Backend;
+use super::{Change, Models};
 use crate::engine::findings::Findings;
 
 impl Decision<'_> {
     /// Runs the decision. If it passes and a node has drawn a fresh id, runs it again with the other order of the ids.
     pub(super) fn run_in_both_orders(
-        mut self,
+        self,
         models: &mut Models<'_, '_>,
     ) -> Result<Findings, SearchError> {
         let first = self.run(models)?;
-        if !self.needs_second_order(&first, models) {
+        if !self.needs_second_order(&first, models)? {
             return Ok(first);
         }
-        self.changes.push((REVERSED_IDS, 1));
-        let second = self.run(models)?;
+        let reversed = Decision {
+            changes: [&self.changes[..], &[(REVERSED_IDS, 1)]].concat(),
+            backend: &self.backend.below("reversed"),
+            ..self
+        };
+        let second = reversed.run(models)?;
+        // A limit can let one process of a distributed search find a violation that the others lack.
+        if first.is_final() {
+            return Ok(first);
+        }
         if second.has_violation() || !second.run.complete {
             return Ok(second);
         }
@@ -33,19 +40,38 @@ impl Decision<'_> {
         })
     }
 
-    fn needs_second_order(&self, first: &Findings, models: &mut Models<'_, '_>) -> bool {
+    fn needs_second_order(
+        &self,
+        first: &Findings,
+        models: &mut Models<'_, '_>,
+    ) -> Result<bool, SearchError> {
+        let is_open = self.plan.deepens && !self.plan.fixed.iter().any(|it| it == REVERSED_IDS);
+        if !is_open || !can_reverse(models.any()) {
+            return Ok(false);
+        }
         let mut restrictions = first.run.assurance.iter().flat_map(|it| &it.restrictions);
         let has_ids = restrictions.any(|it| *it == Restriction::OneIdOrder);
+        if self.backend.is_distributed() {
+            // Local workers share one model, so all release it before any of them changes its bounds.
+            models.current = None;
+        }
         let has_passed = first.run.complete && !first.is_final();
-        let is_open = self.plan.deepens && !self.plan.fixed.iter().any(|it| it == REVERSED_IDS);
-        // The checkpoints and the workers of another backend belong to one search.
-        let is_in_memory = matches!(self.plan.backend, Backend::Memory);
-        has_ids
-            && has_passed
-            && is_open
-            && is_in_memory
-            && (models.any().schema().simulator.as_ref()).is_some_and(|it| it.can_reverse_ids())
+        self.backend.any(has_ids && has_passed)
     }
+}
+
+fn can_reverse(model: &Description<'_>) -> bool {
+    let simulator = model.schema().simulator.as_ref();
+    simulator.is_some_and(|it| it.can_reverse_ids())
+}
+
+/// Returns the bound that selects the other order of a model's ids, if a node has drawn one in any step so far.
+pub(crate) fn other_order(model: &Description<'_>) -> Option<Change> {
+    let schema = model.schema();
+    let restrictions = schema.diagnostics.as_ref()?.restrictions();
+    let current = schema.bounds.get(REVERSED_IDS)?.as_u64()?;
+    let has_ids = restrictions.contains(&Restriction::OneIdOrder);
+    (has_ids && can_reverse(model)).then_some((REVERSED_IDS, current ^ 1))
 }
 
 /// Returns a key by which a pass that covers less is smaller.

@@ -2,7 +2,7 @@
 
 mod cuts;
 mod decision;
-mod id_order;
+pub(crate) mod id_order;
 pub(super) mod pacing;
 mod probing;
 pub(crate) mod stages;
@@ -511,6 +511,7 @@ impl<'a> Execution<'a, '_, '_> {
                 deadline,
                 ..self.plan.search
             },
+            backend: self.plan.backend,
             stopwatch: self.stopwatch,
             changes: Vec::from_iter(change),
             work,
@@ -601,7 +602,12 @@ impl<'a> Execution<'a, '_, '_> {
         let mut diagnosis = std::mem::take(&mut self.models.diagnosis);
         let max_depth = self.plan.search.max_depth;
         let is_too_deep = max_depth.is_some_and(|max| findings.run.depth >= max);
-        if !findings.run.complete && (findings.run.stop.is_some() || is_too_deep) {
+        // A search under a larger bound can find a violation before it is given up, and no limit is then to blame.
+        let is_deeper_violation = findings.has_violation() && !findings.changes.is_empty();
+        if !findings.run.complete
+            && (findings.run.stop.is_some() || is_too_deep)
+            && !is_deeper_violation
+        {
             // This asks for a hint about the growth of the search.
             diagnosis.unfinished = Some(findings.run.bounds.clone());
         }

@@ -8,7 +8,6 @@ use concord_search::time::Deadline;
 
 use super::stages::needs_state_walks;
 use super::{Batch, Change, DEFAULT_WALKS, Execution, Walker};
-use crate::engine::backend::Backend;
 use crate::engine::findings::Findings;
 use crate::engine::simulation::{DEFAULT_DEPTH, Walks};
 
@@ -31,7 +30,7 @@ impl<'a> Execution<'a, '_, '_> {
             return;
         }
         self.has_sampled_unfinished = true;
-        if !matches!(self.plan.backend, Backend::Memory | Backend::Disk(_)) {
+        if self.plan.backend.is_distributed() {
             let bounds = text(&unfinished);
             let cut = format!("several workers take no walks in place of the search with {bounds}");
             self.cuts.push(cut);

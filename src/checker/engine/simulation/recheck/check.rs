@@ -10,8 +10,9 @@ use concord_search::limits::Limits;
 use concord_search::model::{Description, DynModel, Options, Settings};
 use concord_search::simulator::REVERSED_IDS;
 
-use super::{Rechecker, recheck};
+use super::{Rechecker, has_search_left, recheck};
 use crate::engine::plan::OVERTAKEN;
+use crate::engine::plan::id_order::other_order;
 use crate::engine::plan::stages::OpenBound;
 use crate::engine::simulation::recording;
 
@@ -49,7 +50,13 @@ pub(crate) fn rerun(
             settings.bounds.append(&mut larger);
             let _ = model.configure(&settings);
         }
-        Rechecker::new(limits, 1).run(&model.with(|_| ()), cases);
+        let rechecker = Rechecker::new(limits, 1);
+        rechecker.run(&model.with(|_| ()), cases);
+        if let Some((name, value)) = other_order(&model).filter(|_| has_search_left(cases)) {
+            settings.bounds.push((name.to_owned(), value));
+            let _ = model.configure(&settings);
+            rechecker.run(&model.with(|_| ()), cases);
+        }
     });
     if let Err(error) = rechecked {
         return Rerun::unusable(error.to_string());

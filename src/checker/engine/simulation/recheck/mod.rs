@@ -194,6 +194,11 @@ impl<'a> Rechecker<'a> {
     }
 }
 
+/// Returns whether a search has found these counterexamples, and one of them has not recurred yet.
+pub(crate) fn has_search_left(cases: &[Case<'_>]) -> bool {
+    !cases[0].recorded.is_simulated() && cases.iter().any(Case::is_open)
+}
+
 /// Runs the attempt with this number, which determines its guesses.
 fn with_guesses<T>(attempt: u64, follow: impl FnOnce(&mut Guesses<'_>) -> T) -> T {
     let mut generator = Random::seed_from_u64(attempt);
