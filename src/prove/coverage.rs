@@ -35,6 +35,8 @@ pub struct Module {
     pub functions: &'static [(&'static str, bool)],
     /// Each type that its callers cannot probe for outside methods, with the names that no such method can have.
     pub reservations: &'static [(&'static str, &'static [&'static str])],
+    /// The types that cannot be probed, of this module and of all that it imports.
+    pub unprobed: &'static [&'static str],
     /// The names after a dot or a path separator.
     pub called: &'static [&'static str],
     /// The restrictions that the text of the module adds to every proof that uses it.
@@ -155,9 +157,9 @@ impl Coverage {
             for used in all {
                 coverage.add_functions(used, ptr::eq(used.module, own));
                 coverage.add_hidden(used, all);
-                coverage.add_unprobed(used.module, all);
                 coverage.add_assumptions(used.module);
             }
+            coverage.add_unprobed(all);
             if all.iter().any(|it| catch_panic(it.module.overflow).is_ok()) {
                 let omission = Omission::new(NO_OVERFLOW_CHECKS, UNCHECKED_OVERFLOW);
                 coverage.omissions.push(omission);
@@ -208,8 +210,14 @@ impl Coverage {
     }
 
     /// Accounts for the types that have reserved names, if the proof calls a method that they could not foresee.
-    fn add_unprobed(&mut self, module: &Module, all: &[Used]) {
-        for &(owner, reserved) in module.reservations {
+    fn add_unprobed(&mut self, all: &[Used]) {
+        let owners = all.iter().flat_map(|it| it.module.unprobed).copied();
+        for owner in IndexSet::<_>::from_iter(owners) {
+            // If no function of the type's module has run, another module has written the method.
+            let mut reservations = all.iter().flat_map(|it| it.module.reservations);
+            let reserved = reservations
+                .find(|it| it.0 == owner)
+                .map_or(&[][..], |it| it.1);
             let is_unforeseen = |name: &str| {
                 !reserved.contains(&name) || OPEN_ENDED.contains(&name) && all.len() > 1
             };

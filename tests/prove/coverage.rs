@@ -386,6 +386,7 @@ mod unchecked {
     static MODULE: Module = Module {
         functions: &[],
         reservations: &[],
+        unprobed: &[],
         called: &[],
         assumptions: &[],
         probes: Vec::new,

@@ -72,6 +72,13 @@ fn probed_types(items: &[Item]) -> impl Iterator<Item = (DeriveInput, TokenStrea
     exported.filter_map(|declared| instance(&declared, items).map(|it| (declared, it)))
 }
 
+/// Returns the names of the types that outside code can name, but that cannot be probed.
+fn unprobed_types(items: &[Item]) -> impl Iterator<Item = String> {
+    let types = items.iter().filter_map(data::declaration);
+    let unprobed = types.filter(|it| is_public(&it.vis) && instance(it, items).is_none());
+    unprobed.map(|declared| declared.ident.to_string())
+}
+
 fn probed_traits(items: &[Item]) -> impl Iterator<Item = &ItemTrait> {
     items.iter().filter_map(|item| match item {
         Item::Trait(it) if it.generics.params.is_empty() && !is_deprecated(&it.attrs) => Some(it),
@@ -161,7 +168,10 @@ pub(crate) fn stand_ins(calls: &TokenStream, modules: &[Summary]) -> TokenStream
             }
         }
     }
-    guards.into_items()
+    let mut items = guards.into_items();
+    let unprobed = modules.iter().flat_map(|it| unprobed_types(&it.items));
+    items.extend(quote!(pub(crate) const __UNPROBED: &[&str] = &[#(#unprobed),*];));
+    items
 }
 
 /// Returns the traits of the modules, and those that the symbolic form can derive.

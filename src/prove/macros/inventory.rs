@@ -81,7 +81,7 @@ impl VisitMut for Functions {
 }
 
 /// Returns the static `__MODULE` that describes the native `items`, and makes the `symbolic` ones record their calls in it.
-pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
+pub(crate) fn describe(items: &[Item], symbolic: &mut [Item], is_shipped: bool) -> TokenStream {
     let mut functions = Functions(Vec::new());
     for item in symbolic {
         functions.visit_item_mut(item);
@@ -149,12 +149,18 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
     if exposed.any(|name| called.contains(name) || name == "deref") {
         assumptions.push("no trait that is implemented elsewhere hides a proved method".to_owned());
     }
+    let unprobed = if is_shipped {
+        quote!(self::symbolic::__UNPROBED)
+    } else {
+        quote!(&[])
+    };
     let [called, names] = [called, names].map(BTreeSet::into_iter);
     quote! {
         #[allow(unused, reason = "a module may have no functions")]
         static __MODULE: __prove::Module = __prove::Module {
             functions: &[#(#functions),*],
             reservations: &[#(#reservations),*],
+            unprobed: #unprobed,
             called: &[#(stringify!(#called)),*],
             assumptions: &[#(#assumptions),*],
             probes: __probes::all,

@@ -177,7 +177,7 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
     if text_of(&text).contains("prelude::*")
         || tokens::mentions(&quote!(#output #queries), &["__prove"])
     {
-        let inventory = inventory::describe(&items, &mut symbolic);
+        let inventory = inventory::describe(&items, &mut symbolic, depth == 0);
         output.extend(unlinted(&quote!(__prove), &quote!(#inventory #queries)));
         let additions = unlinted(&quote!(__prove), &queries);
         generated = Some(quote! { use super::__MODULE; #additions });

@@ -58,6 +58,7 @@ pub(crate) fn export(items: &[Item]) -> Result<(TokenStream, TokenStream)> {
     let symbolic = quote! {
         mod __stand_ins { use super::super::__summary; #guards }
         use self::__stand_ins::*;
+        pub(super) use self::__stand_ins::__UNPROBED;
     };
     Ok((native, symbolic))
 }
