@@ -46,11 +46,13 @@ impl Decision<'_> {
         models: &mut Models<'_, '_>,
     ) -> Result<bool, SearchError> {
         let is_open = self.plan.deepens && !self.plan.fixed.iter().any(|it| it == REVERSED_IDS);
-        if !is_open || !can_reverse(models.any()) {
-            return Ok(false);
-        }
         let mut restrictions = first.run.assurance.iter().flat_map(|it| &it.restrictions);
         let has_ids = restrictions.any(|it| *it == Restriction::OneIdOrder);
+        let may_have_ids = has_ids || self.backend.is_distributed();
+        // `can_reverse` comes last, because it sends a request to a program.
+        if !is_open || !may_have_ids || !can_reverse(models.any()) {
+            return Ok(false);
+        }
         if self.backend.is_distributed() {
             // Local workers share one model, so all release it before any of them changes its bounds.
             models.current = None;
