@@ -311,6 +311,18 @@ fn every_backend_tries_both_orders_of_the_ids() {
 }
 
 #[test]
+fn workers_that_share_a_model_change_its_bounds_together() {
+    // The workers race, so one check could pass by chance.
+    for _ in 0..20 {
+        let scenario = Scenario::without_faults().clients([[json!({ "delta": 1 })]]);
+        let nodes = Nodes::<Counter>::cloned(scenario.nodes(2)).config(Generation::Fresh);
+        let models = vec![model("counter", nodes.check())];
+        let text = command(models, "check --workers 2", 0);
+        assert!(text.contains("at most 2 messages"), "{text}");
+    }
+}
+
+#[test]
 fn rerun_finds_a_bug_that_has_moved_to_the_other_order_of_ids() {
     for is_ascending in [true, false] {
         let folder = TempDir::new().unwrap();

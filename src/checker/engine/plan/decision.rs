@@ -133,10 +133,13 @@ impl Decision<'_> {
         accepted.changes.clone_from(&self.changes);
         let mut partial = Vec::new();
         for deepening in model.deepening() {
-            if !self.plan.deepens || !is_due(&deepening, &accepted) {
+            let is_due = self.plan.deepens && is_due(&deepening, &accepted);
+            let mut changes = accepted.changes.clone();
+            changes.extend(is_due.then_some((deepening.bound, deepening.to)));
+            models.prepare(&changes, self.backend)?;
+            if !is_due {
                 continue;
             }
-            let changes = [&accepted.changes[..], &[(deepening.bound, deepening.to)]].concat();
             let limits = &self.up_to(deepening.max_states);
             let mut deeper = Search { limits, ..search }.run_in_memory(models.audited(&changes));
             deeper.changes = changes;

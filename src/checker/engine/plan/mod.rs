@@ -224,6 +224,16 @@ impl<'f, 'm> Models<'f, 'm> {
         &self.current.insert((changes.to_vec(), model)).1
     }
 
+    /// Prepares a change of the bounds. The local workers of a distributed search share one model, so all of them must
+    /// call this before any of them asks for the model with these changes.
+    fn prepare(&mut self, changes: &[Change], backend: &Backend) -> Result<(), SearchError> {
+        if backend.is_distributed() {
+            self.current.take_if(|(known, _)| known != changes);
+            backend.any(false)?;
+        }
+        Ok(())
+    }
+
     /// Returns the model under whichever bounds it has, which saves building it again.
     fn any(&mut self) -> &Description<'m> {
         &self
@@ -611,6 +621,7 @@ impl<'a> Execution<'a, '_, '_> {
             // This asks for a hint about the growth of the search.
             diagnosis.unfinished = Some(findings.run.bounds.clone());
         }
+        self.models.prepare(&findings.changes, self.plan.backend)?;
         let model = self.models.with(&findings.changes);
         diagnosis.is_required =
             findings.run.complete && !findings.has_violation() && self.cuts.is_empty();
