@@ -30,7 +30,7 @@ CRATES = " | ".join(f"concord_{system}" for system in SYSTEMS)
 # Counters in the search would only slow it down. The models compile the cores' generic functions.
 WRAPPER = f"""#!/bin/sh
 case $CARGO_CRATE_NAME in
-    {CRATES} | concord_model*) exec "$@" -C instrument-coverage ;;
+    {CRATES} | concord_model* | concord_*_models) exec "$@" -C instrument-coverage ;;
 esac
 exec "$@"
 """

@@ -24,7 +24,7 @@ def is_instrumented(package: str) -> bool:
 
 class CoverageTest(unittest.TestCase):
     def test_only_cores_and_models_are_instrumented(self) -> None:
-        for folder in ["models/definitions", *(f"src/systems/{system}" for system in SYSTEMS)]:
+        for folder in [f"{place}/{it}" for place in ("models", "src/systems") for it in SYSTEMS]:
             manifest = tomllib.loads((ROOT / folder / "Cargo.toml").read_text())
             self.assertTrue(is_instrumented(manifest["package"]["name"]), folder)
         for package in ["concord-search", "concord-checker"]:
@@ -34,7 +34,7 @@ class CoverageTest(unittest.TestCase):
         self.assertEqual(core_path(FILE), Path("counter/wal/mod.rs"))
         for name in ["counter/shell/commit.rs", "counter/replay/step.rs", "stats/step.rs"]:
             self.assertIsNone(core_path(f"src/systems/{name}"))
-        self.assertIsNone(core_path("models/definitions/counter/mod.rs"))
+        self.assertIsNone(core_path("models/counter/lib.rs"))
 
     def test_region_is_reached_if_any_instance_reaches_it(self) -> None:
         (file,) = merge([function(1, 1, 0, 0), function(1, 1, 5, 0), function(4, 0)]).values()

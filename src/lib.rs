@@ -98,9 +98,10 @@ pub mod models {
     pub use concord_models::invariants;
     #[cfg(feature = "systems")]
     #[doc(inline)]
-    pub use concord_models::{
-        SYSTEMS, broadcast, catalog, causal, counter, pullsync, scale, stats, walks,
-    };
+    pub use concord_models::{SYSTEMS, walks};
+    #[cfg(feature = "systems")]
+    #[doc(inline)]
+    pub use concord_scale as scale;
 }
 
 /// Proves replicated data types for any number of replicas, operations and values, with an SMT solver.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use concord::systems;
 use concord_checker::cluster::{Protocol, State};
-use concord_model_definitions::stats;
+use concord_stats_models as stats;
 
 /// The crates in `src/systems`.
 const CORES: [&str; 8] = [

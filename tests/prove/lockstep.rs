@@ -3,9 +3,9 @@
 use concord_counter::Direction;
 use concord_counter::keys::{self, Place};
 use concord_counter::transfer::{Entries, Version};
-use concord_proofs::counter::converging::{Counter, Version as Proved};
-use concord_proofs::counter::strings::{Char, slashes};
-use concord_proofs::counter::{merging, naming};
+use concord_counter_proofs::converging::{Counter, Version as Proved};
+use concord_counter_proofs::strings::{Char, slashes};
+use concord_counter_proofs::{merging, naming};
 use concord_prove::prelude::StateBased as _;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use concord_model_definitions::broadcast::cases::{
+use concord_broadcast_models::cases::{
     ALL, Case, Choice, Outcomes, Returned, TWO_WAIT, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C,
     W8D, W9, outcomes,
 };

@@ -20,7 +20,10 @@ pub(crate) use crate::second_opinion::stateright_finds_the_same_states_and_verdi
 /// that is not listed as dead code.
 macro_rules! test_modules {
     ($($system:ident),+) => {
-        const _: () = assert!([$(stringify!($system)),+].len() == concord::models::SYSTEMS.len());
+        #[test]
+        fn every_system_has_its_tests() {
+            assert_eq!([$(stringify!($system)),+].len(), concord::models::SYSTEMS.len());
+        }
         $(mod $system {
             crate::each_system::test_modules! {
                 $system:
@@ -44,7 +47,7 @@ macro_rules! test_modules {
     ($system:ident: $($test:ident,)+) => {
         $(#[test]
         fn $test() {
-            crate::each_system::$test(&concord::models::$system::SYSTEM);
+            crate::each_system::$test(crate::system(stringify!($system)));
         })+
     };
 }

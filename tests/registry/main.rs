@@ -21,21 +21,13 @@ mod scale;
 mod second_opinion;
 mod walks;
 
-// The unit tests of the models, which would otherwise be optimized a second time.
-#[path = "../../models/definitions/mismatch.rs"]
-#[allow(unused, reason = "the tests use only a part")]
-mod mismatch;
-#[path = "../../models/definitions/violation.rs"]
-#[allow(unused, reason = "the tests use only a part")]
-mod violation;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 
 use concord::models::SYSTEMS;
 use concord_checker::engine::shape;
-use concord_checker::registry::{Budget, DECLARED, Listing, Subject};
+use concord_checker::registry::{Budget, DECLARED, Listing, Subject, System};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Kind;
 use mimalloc::MiMalloc;
@@ -47,6 +39,11 @@ use runs::{Checked, check, is_preset, limits};
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 each_system::test_modules!(broadcast, catalog, causal, counter, pullsync, stats);
+
+fn system(name: &str) -> &'static System {
+    let found = SYSTEMS.iter().find(|system| system.name == name);
+    found.expect("the system is built in")
+}
 
 fn models() -> impl Iterator<Item = Box<dyn Subject>> {
     SYSTEMS.iter().flat_map(|system| (system.models)())
@@ -134,9 +131,14 @@ fn set_bound_changes_the_reported_bound() {
 
 /// Returns the properties that the patches of a system violate, as their headers say. `.ci/run bugs` confirms these.
 fn violated_by_patches(system: &str) -> BTreeSet<String> {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tools/mutants/bugs");
+    let place = if system == "stats" {
+        "models/upstream"
+    } else {
+        "models"
+    };
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("{place}/{system}/bugs"));
     let mut properties = BTreeSet::new();
-    for entry in fs::read_dir(folder.join(system)).into_iter().flatten() {
+    for entry in fs::read_dir(folder).expect("the folder exists") {
         let text = fs::read_to_string(entry.expect("it is listed").path()).expect("it is text");
         let failures = text
             .lines()

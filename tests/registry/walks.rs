@@ -1,6 +1,6 @@
 //! Tests the sampled models. `reports::check_passes_all_built_in_models` takes their whole samples.
 
-use concord::models::{SYSTEMS, counter, walks};
+use concord::models::{SYSTEMS, walks};
 use concord_checker::engine::{Judgement, Walks};
 use concord_checker::registry::{Budget, Subject as _, System};
 use concord_search::counterexample::format::Counterexample;
@@ -67,11 +67,12 @@ fn findings_of_walks_rerun_only_on_their_variants() {
 
 #[test]
 fn own_system_with_a_built_in_name_gets_no_walks() {
-    assert!(walks(&counter::SYSTEM).is_some());
+    let counter = crate::system("counter");
+    assert!(walks(counter).is_some());
     assert!(
         walks(&System {
             summary: "another counter",
-            ..counter::SYSTEM
+            ..*counter
         })
         .is_none()
     );

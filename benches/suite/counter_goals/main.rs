@@ -7,7 +7,7 @@ use std::io::Cursor;
 
 use concord::systems::counter::replay::replay;
 use concord::systems::replay::Outcome;
-use concord_model_definitions::counter::workload::trace;
+use concord_counter_models::workload::trace;
 use criterion::{Throughput, criterion_group};
 use serde_json::Value;
 

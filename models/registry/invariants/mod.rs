@@ -23,16 +23,24 @@ mod weakest;
 
 use std::sync::Arc;
 
+#[cfg(feature = "broadcast")]
+pub use concord_broadcast_models::reading::*;
+#[cfg(feature = "catalog")]
+pub use concord_catalog_models::reading::*;
+#[cfg(feature = "causal")]
+pub use concord_causal_models::reading::*;
 use concord_checker::registry::{BoundRules, Budget, Named, Subject as _, question};
-use concord_search::model::Bounds;
-
-use crate::definitions::view::Reading;
-use crate::definitions::view::model::{Measure, Operator, Properties, Property};
-use subjects::Subject;
-
+#[cfg(feature = "counter")]
+pub use concord_counter_models::reading::*;
+use concord_model_harness::questions::Subject;
+use concord_model_harness::view::Reading;
+use concord_model_harness::view::model::{Measure, Operator, Properties, Property};
 #[doc(inline)]
-pub use crate::definitions::view::{Event, Message, Node, View, readings::*};
-pub use subjects::constructors::*;
+pub use concord_model_harness::view::{Event, Message, Node, View};
+#[cfg(feature = "pullsync")]
+pub use concord_pullsync_models::reading::*;
+use concord_search::model::Bounds;
+pub use subjects::*;
 pub use weakest::{FaultRow, FaultTable, SearchedCluster, Tolerance};
 
 /// The budget that any kind of fault can spend.

@@ -3,7 +3,7 @@
 use concord_causal::replica::{Replica, Update};
 
 // Shared with the models, and included by path so that these tests do not build them.
-#[path = "../../../models/definitions/causal/world/raw.rs"]
+#[path = "../../../models/causal/world/raw.rs"]
 #[allow(dead_code, reason = "the tests use only a part")]
 mod raw;
 

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::{NAMES, assert_passes, assert_violates, incarnation, scenario};
 use host::{Host, Table};
 
-#[path = "../../../models/definitions/counter/host.rs"]
+#[path = "../../../models/counter/host.rs"]
 pub(crate) mod host;
 
 const KEYS: [&str; 2] = ["x", "y"];

@@ -11,7 +11,7 @@ pub use shell::{Broadcaster, Inbox, PubSub};
 #[allow(dead_code, reason = "tests take what they need")]
 pub mod shell;
 
-#[path = "../../../models/definitions/broadcast/scenarios.rs"]
+#[path = "../../../models/broadcast/scenarios.rs"]
 #[allow(dead_code, reason = "tests take what they need")]
 mod scenarios;
 

@@ -22,11 +22,11 @@ mod traces;
 mod workload;
 
 // Shared with the models, and included by path so that these tests do not build `concord-models`.
-#[path = "../../../models/definitions/causal/oracle.rs"]
+#[path = "../../../models/causal/oracle.rs"]
 #[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
 mod oracle;
-#[path = "../../../models/definitions/rounds.rs"]
-#[allow(dead_code, reason = "the tests use only a part")]
+#[path = "../../../models/shared/rounds.rs"]
+#[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
 mod rounds;
 
 /// Stands for the checker in `rounds`. Without it, an endless loop is an ordinary panic.

@@ -9,7 +9,7 @@ use concord_trace::{Missing, Outcome, Reference, Replayed};
 use proptest::prelude::*;
 
 // Shared with a bench, and included by path so that these tests do not build `concord-models`.
-#[path = "../../../models/definitions/counter/workload.rs"]
+#[path = "../../../models/counter/workload.rs"]
 #[allow(unreachable_pub, reason = "it is a module of a library")]
 mod workload;
 

@@ -4,11 +4,11 @@
 
 extern crate self as concord;
 
-#[path = "../../examples/textbook/library/mod.rs"]
+#[path = "../../../examples/textbook/library/mod.rs"]
 mod library;
 
 pub use concord_prove as prove;
-use concord_counter::mutant;
+use concord_counter_proofs::mutant;
 
 fn main() {
     let mut proofs = library::proofs()

@@ -66,7 +66,7 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["system", "coverage", "only", "list", "format"])]
     proofs: bool,
 
-    /// Check the patches in tools/mutants/bugs instead: the models that each one names must catch it.
+    /// Check the patches in models/SUBJECT/bugs instead: the models that each one names must catch it.
     #[arg(long, conflicts_with_all = ["proofs", "path", "count", "seed", "coverage", "format"])]
     bugs: bool,
 

@@ -22,6 +22,12 @@ const PROOFS: &System = &System {
 const SURVIVED: &str = "proved, and passes natively";
 
 const DRIVER: &str = include_str!("driver.rs");
+const PROOF_CRATES: [&str; 4] = [
+    "models/catalog/proofs",
+    "models/causal/proofs",
+    "models/counter/proofs",
+    "models/pullsync/proofs",
+];
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Evaluates `count` mutants for each seed, of the files below `paths` if there are any. Prints the results, and returns whether the prover was sound.
@@ -127,11 +133,14 @@ fn prepare(folders: &Folders) -> Result<(Folders, Vec<Mutant>)> {
     const TEXT: &str = "\nprovable!(";
     const IMPORT: &str = " use crate::mutant::is_mutant;";
     let mut changed = BTreeMap::from([(
-        PathBuf::from("proofs/examples/driver.rs"),
+        PathBuf::from("models/proofs/examples/driver.rs"),
         DRIVER.to_owned(),
     )]);
     let mut texts = BTreeMap::new();
-    for folder in ["examples/textbook/library", "proofs", "src/systems"] {
+    for folder in ["examples/textbook/library", "src/systems"]
+        .into_iter()
+        .chain(PROOF_CRATES)
+    {
         let mut files = Vec::new();
         systems::collect(&folders.root, Path::new(folder), &mut files)?;
         for file in files {
@@ -154,8 +163,9 @@ fn prepare(folders: &Folders) -> Result<(Folders, Vec<Mutant>)> {
             }
             if folder.starts_with("examples") {
                 texts.insert(file.clone(), Vec::from_iter(iter::once(0..source.len())));
-            } else if file == Path::new("proofs/lib.rs") {
-                source += "use concord_counter::mutant;\n";
+            } else if file.ends_with("proofs/lib.rs") {
+                let subject = folder.split('/').nth(1).unwrap_or_default();
+                source += &format!("pub use concord_{subject}::mutant;\n");
             }
             changed.insert(file, source);
         }

@@ -70,6 +70,14 @@ const BESIDE: &[&str] = &[
     "iterators",
 ];
 
+/// Returns the folder with the models and the patches of a system, relative to the root of the workspace.
+pub(crate) fn models_folder(system: &str) -> PathBuf {
+    match system {
+        "merkle" | "stats" => Path::new("models/upstream").join(system),
+        _ => Path::new("models").join(system),
+    }
+}
+
 /// Returns the source files of a core, relative to `root` and sorted by name.
 pub(crate) fn files(root: &Path, system: &System) -> Result<Vec<PathBuf>> {
     let folder = Path::new(FOLDER).join(system.name);

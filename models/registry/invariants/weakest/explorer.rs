@@ -9,6 +9,8 @@ use std::thread;
 
 use concord_checker::engine::Run;
 use concord_checker::registry::{Budget, Named, Subject as _};
+use concord_model_harness::view::Reading;
+use concord_model_harness::view::model::{FAULTS, Operator};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::limits::Limits;
 use concord_search::model::Verdict;
@@ -17,8 +19,6 @@ use concord_search::restriction::Restriction;
 use serde::Deserialize as _;
 
 use super::{FaultRow, FaultTable, SearchedCluster, Tolerance};
-use crate::definitions::view::Reading;
-use crate::definitions::view::model::{FAULTS, Operator};
 use crate::invariants::{ANY_FAULT, Event, Invariants, View};
 
 /// The witness that a search's fault has struck.

@@ -4,6 +4,7 @@ mod explorer;
 
 use std::fmt::{self, Debug, Display};
 
+use concord_model_harness::view::Reading;
 use concord_search::counterexample::explanation::Saved;
 use concord_search::model::{Bounds, Verdict};
 use concord_search::readable::{self, counted};
@@ -11,7 +12,6 @@ use concord_search::restriction::{self, Restriction};
 use serde::Serialize;
 
 use super::{Event, Invariants};
-use crate::definitions::view::Reading;
 
 /// The faults that break each of your properties. [`Invariants::weakest`] returns it.
 ///

@@ -6,10 +6,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::systems::{SYSTEMS, System};
+use crate::systems::{SYSTEMS, System, models_folder};
 
-/// The folder with one subfolder of patches for each system.
-const FOLDER: &str = "tools/mutants/bugs";
 /// The condition in a patch that is true while its change is switched on.
 const SWITCH: &str = "IS_PATCHED";
 pub(super) const CAUGHT_BY: &str = "Caught by: ";
@@ -82,7 +80,7 @@ impl Patch {
 pub(super) fn read(root: &Path, systems: &[&System]) -> Result<Vec<Patch>> {
     let mut patches = Vec::new();
     for System { name: system, .. } in SYSTEMS {
-        let folder = root.join(FOLDER).join(system);
+        let folder = root.join(models_folder(system)).join("bugs");
         let is_selected = systems.is_empty() || systems.iter().any(|asked| asked.name == *system);
         if !is_selected || !folder.is_dir() {
             continue;

@@ -1,0 +1,353 @@
+//! `causal/buffer`: every short sequence of sends, receipts and restarts on three `CausalBuffer`s.
+
+use std::array;
+use std::collections::BTreeSet;
+
+use concord_causal::{BufferError, CausalBuffer, Node, Stamped};
+use concord_checker::registry::Precompiled;
+use concord_model_harness::lockstep::{self, Comparison, Pair, SeededBug, compare};
+use concord_model_harness::story;
+use concord_model_harness::violation::braced;
+use concord_search::model::{Checkable, MarkKind};
+use concord_search::readable;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::text::id_text;
+
+/// Returns the model `causal/buffer`.
+pub fn model() -> Precompiled<impl Checkable> {
+    lockstep::model::<Group>()
+}
+
+const NAMES: [&str; 3] = ["a", "b", "c"];
+
+const DELIVERED: &str = "with two messages that b has delivered";
+const IN_FLIGHT: &str = "with three messages in flight";
+const LIMITED: &str = "with three messages in flight, and room for one to wait";
+
+/// Messages, by their positions in [`Group::sent`]. A position is also the payload.
+type Messages = BTreeSet<usize>;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Action {
+    Send { member: usize },
+    Receive { member: usize, message: usize },
+    Restart { has_disk: bool },
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Group {
+    members: [Member; NAMES.len()],
+    sent: Vec<Sent>,
+    limit: usize,
+    has_restarted: bool,
+    reuses_incarnation: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Sent {
+    stamped: Stamped<usize>,
+    /// All direct and indirect causes.
+    past: Messages,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Member {
+    buffer: CausalBuffer<usize>,
+    delivered: Messages,
+    waiting: Messages,
+}
+
+impl Member {
+    fn new(member: usize, incarnation: u64, limit: usize) -> Self {
+        let buffer = CausalBuffer::new(Node(member as u16), NAMES.len(), incarnation);
+        Self {
+            buffer: buffer.with_limit(limit),
+            delivered: Messages::new(),
+            waiting: Messages::new(),
+        }
+    }
+
+    fn receive(&mut self, message: usize, sent: &[Sent], limit: usize) -> Comparison {
+        if !self.delivered.contains(&message) {
+            self.waiting.insert(message);
+        }
+        match self.buffer.receive(sent[message].stamped.clone()) {
+            Ok(payloads) => {
+                for payload in payloads {
+                    compare!(
+                        format!("whether the delivered message {payload} is new"),
+                        self.waiting.remove(&payload),
+                        true
+                    );
+                    let is_ready = sent[payload].past.is_subset(&self.delivered);
+                    compare!(
+                        format!("whether message {payload} is delivered after its causes"),
+                        is_ready,
+                        true
+                    );
+                    self.delivered.insert(payload);
+                }
+            }
+            Err(BufferError::Full(refused)) => {
+                story::outcome(&format_args!(
+                    "but its full buffer refuses message {}",
+                    refused.payload()
+                ));
+                compare!(
+                    "whether a refusal finds the buffer full",
+                    self.waiting.len() > limit,
+                    true
+                );
+                self.waiting.remove(refused.payload());
+            }
+            Err(error) => return Err(format!("a valid message is refused: {error}")),
+        }
+        let is_ready = |it: &&usize| sent[**it].past.is_subset(&self.delivered);
+        let ready = self.waiting.iter().find(is_ready);
+        compare!(
+            "a message that still waits although its causes are delivered",
+            ready,
+            None::<&usize>
+        );
+        compare!(
+            "whether the waiting messages are within the limit",
+            self.waiting.len() <= limit,
+            true
+        );
+        Ok(())
+    }
+
+    fn check_reads(&self, name: &str, sent: &[Sent]) -> Comparison {
+        let waiting = Messages::from_iter(self.buffer.waiting().map(|it| *it.payload()));
+        compare!(
+            format!("the waiting messages of {name}"),
+            waiting,
+            self.waiting
+        );
+        let mut clock = [0; NAMES.len()];
+        for (message, Sent { stamped, .. }) in sent.iter().enumerate() {
+            let is_delivered = self.delivered.contains(&message);
+            let subject = || {
+                format!(
+                    "message {message} at {name}, whose id is {}",
+                    id_text(stamped.id())
+                )
+            };
+            compare!(
+                subject(),
+                self.buffer.has_delivered(stamped.id()),
+                is_delivered,
+                |it: &bool| format!("it {}", ["undelivered", "delivered"][usize::from(*it)])
+            );
+            clock[stamped.id().member.index()] += u64::from(is_delivered);
+        }
+        compare!(
+            format!("the clock of {name}"),
+            self.buffer.clock().entries(),
+            &clock[..]
+        );
+        Ok(())
+    }
+
+    /// Each message of `peer` that this member lacks must lie in one gap, and each that it has in none.
+    fn check_gaps(&self, name: &str, peer: &Self, sent: &[Sent]) -> Comparison {
+        let gaps = self.buffer.gaps(peer.buffer.heads());
+        for (message, Sent { stamped, .. }) in sent.iter().enumerate() {
+            let is_known = self.delivered.contains(&message) || self.waiting.contains(&message);
+            if is_known || peer.delivered.contains(&message) {
+                let found = gaps.iter().filter(|gap| gap.contains(stamped.id())).count();
+                let subject = || {
+                    format!("the number of times that {name} lists message {message} as missing")
+                };
+                compare!(subject(), found, usize::from(!is_known));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Pair for Group {
+    type Strategies = bool;
+    type Action = Action;
+
+    const NAME: &str = "causal/buffer";
+    const STATEMENT: &str = "A buffer delivers each message once, as soon as its causes are delivered. Its gaps have \
+        each message of a peer that it lacks once, and none that it has.";
+    const WITNESS: (&str, &str) = (
+        "waits_after_a_restart",
+        "A message waits for a cause after a member has restarted.",
+    );
+    const VARIANTS: &[SeededBug<bool>] = &[SeededBug {
+        name: "incarnation_kept",
+        statement: "A member keeps its incarnation after the loss of its disk.",
+        seed: |reuses_incarnation| *reuses_incarnation = true,
+    }];
+    const SETUPS: &[&str] = &[DELIVERED, IN_FLIGHT, LIMITED];
+    const KINDS: &[&str] = &["send", "receive", "restart"];
+    const STEPS: u8 = 4;
+    const RESTRICTIONS: &[&str] = &[
+        "the node c receives messages, but sends none",
+        "only the node a restarts or loses its disk, and only once",
+        "the messages that a node lists as missing are compared with only one of its two peers",
+    ];
+
+    fn new(setup: &str, reuses_incarnation: bool) -> Self {
+        let limit = if setup == LIMITED { 1 } else { usize::MAX };
+        let mut group = Self {
+            members: array::from_fn(|member| Member::new(member, 1, limit)),
+            sent: Vec::new(),
+            limit,
+            has_restarted: false,
+            reuses_incarnation,
+        };
+        let send = |member| Action::Send { member };
+        let receive = |message| Action::Receive { member: 1, message };
+        let script = match setup {
+            DELIVERED => [send(0), receive(0), send(0), receive(1)],
+            _ => [send(0), receive(0), send(1), send(0)],
+        };
+        for action in script {
+            group.step(action).expect("messages in order are delivered");
+        }
+        group
+    }
+
+    fn actions(&self) -> Vec<Action> {
+        let mut actions = vec![Action::Send { member: 0 }, Action::Send { member: 1 }];
+        for member in 0..NAMES.len() {
+            actions.extend((0..self.sent.len()).map(|message| Action::Receive { member, message }));
+        }
+        if !self.has_restarted {
+            actions.extend([false, true].map(|has_disk| Action::Restart { has_disk }));
+        }
+        actions
+    }
+
+    fn kind(action: &Action) -> &'static str {
+        match action {
+            Action::Send { .. } => "send",
+            Action::Receive { .. } => "receive",
+            Action::Restart { .. } => "restart",
+        }
+    }
+
+    fn step(&mut self, action: Action) -> Comparison {
+        match action {
+            Action::Send { member } => {
+                let sender = &mut self.members[member];
+                let message = self.sent.len();
+                self.sent.push(Sent {
+                    stamped: sender.buffer.send(message),
+                    past: sender.delivered.clone(),
+                });
+                sender.delivered.insert(message);
+                if story::is_told() {
+                    let id = id_text(self.sent[message].stamped.id());
+                    story::outcome(&format_args!("whose id is {id}"));
+                    for receiver in NAMES {
+                        story::sent(
+                            &NAMES[member],
+                            &receiver,
+                            &format_args!("message {message}"),
+                        );
+                    }
+                }
+            }
+            Action::Receive { member, message } => {
+                let sender = NAMES[self.sent[message].stamped.id().member.index()];
+                story::arrow(
+                    MarkKind::Repeated,
+                    &sender,
+                    &NAMES[member],
+                    &format_args!("message {message}"),
+                );
+                self.members[member].receive(message, &self.sent, self.limit)?;
+            }
+            Action::Restart { has_disk } => {
+                self.has_restarted = true;
+                story::event(
+                    if has_disk {
+                        MarkKind::Stop
+                    } else {
+                        MarkKind::Crash
+                    },
+                    &NAMES[0],
+                );
+                story::event(MarkKind::Start, &NAMES[0]);
+                if has_disk {
+                    self.members[0].buffer.restart(2);
+                } else {
+                    let incarnation = if self.reuses_incarnation { 1 } else { 2 };
+                    story::outcome(&format_args!("and restarts as incarnation {incarnation}"));
+                    self.members[0] = Member::new(0, incarnation, self.limit);
+                }
+            }
+        }
+        for (index, member) in self.members.iter().enumerate() {
+            member.check_reads(NAMES[index], &self.sent)?;
+            let previous = (index + NAMES.len() - 1) % NAMES.len();
+            member.check_gaps(NAMES[index], &self.members[previous], &self.sent)?;
+        }
+        Ok(())
+    }
+
+    fn is_witness(&self) -> bool {
+        self.has_restarted && self.members.iter().any(|it| !it.waiting.is_empty())
+    }
+
+    fn describe_setup(setup: &str) -> String {
+        let text = match setup {
+            DELIVERED => "b has delivered the messages 0 and 1 of a",
+            IN_FLIGHT => "a has sent the messages 0 and 2, and b has sent 1 after delivering 0",
+            _ => {
+                "a has sent the messages 0 and 2, b has sent 1 after delivering 0, and a buffer holds one message"
+            }
+        };
+        text.to_owned()
+    }
+
+    fn describe(action: &Action) -> String {
+        match *action {
+            Action::Send { member } => format!("{} sends a message", NAMES[member]),
+            Action::Receive { member, message } => {
+                format!("{} receives message {message}", NAMES[member])
+            }
+            Action::Restart { has_disk: true } => "a restarts as incarnation 2".to_owned(),
+            Action::Restart { has_disk: false } => "a loses its disk".to_owned(),
+        }
+    }
+
+    fn describe_step(&self, action: &Action) -> String {
+        match *action {
+            Action::Send { member } => {
+                format!("{} sends message {}", NAMES[member], self.sent.len())
+            }
+            _ => Self::describe(action),
+        }
+    }
+
+    fn views(&self) -> Vec<(String, String)> {
+        let views = NAMES.into_iter().zip(&self.members).map(|(name, member)| {
+            let mut text = format!("delivered {}", braced(&member.delivered));
+            if !member.waiting.is_empty() {
+                text += &format!(", waiting {}", braced(&member.waiting));
+            }
+            (name.to_owned(), text)
+        });
+        views.collect()
+    }
+
+    fn displayed(&self) -> Value {
+        let members = NAMES.into_iter().zip(&self.members);
+        readable::parts(members.map(|(name, member)| {
+            let parts = [
+                ("delivered", member.delivered.iter().copied().collect()),
+                ("waiting", member.waiting.iter().copied().collect()),
+            ];
+            (name, readable::parts(parts))
+        }))
+    }
+}

@@ -1,0 +1,170 @@
+//! Inputs that no correct peer produces within a model: malformed updates, and the last sequence number.
+
+use std::sync::Arc;
+
+use concord_base::proto::{put_bytes, put_varint};
+use concord_causal::framed::Msg;
+use concord_causal::replica::transfer::{self, MAX_WINDOW};
+use concord_causal::replica::{Replica, Store, Update};
+use concord_causal::{FramedRequest, Settings, SubmitError};
+use concord_model_harness::world::{Violation, require};
+
+use super::network::Packet;
+use super::process::{Driver, rejected};
+use super::properties::{NO_POISON, STAMP_UNIQUE};
+
+const MAX_SEQ: u64 = u32::MAX as u64;
+/// No process has this incarnation or a higher one.
+const UNUSED: u64 = 1 << 60;
+
+/// Encodes an `Id` as the field `number`. Spec 6.9 lists the fields.
+fn id(number: u32, member: &str, incarnation: u64, seq: u64) -> Vec<u8> {
+    let mut fields = delimited(1, member.as_bytes());
+    fields.push(0x11);
+    fields.extend(incarnation.to_le_bytes());
+    put_varint(3, seq, &mut fields);
+    delimited(number, &fields)
+}
+
+/// Encodes an update whose snapshot has one range of messages.
+fn span(member: &str, incarnation: u64, first: u64, last: u64, parents: Vec<u8>) -> Vec<u8> {
+    let mut fields = id(1, member, incarnation, first);
+    put_varint(2, last, &mut fields);
+    fields.extend(parents);
+    delimited(4, &delimited(1, &fields))
+}
+
+/// Encodes an update with a message whose clock has these entries.
+fn message(sender: &str, clock: &[(&str, u32)]) -> Vec<u8> {
+    let mut message = Msg {
+        replica: sender.into(),
+        ..Msg::default()
+    };
+    for (name, seq) in clock {
+        message.vclock.insert((*name).into(), *seq);
+    }
+    delimited(3, &message.encode())
+}
+
+/// Appends each kind of invalid field to a valid update, and checks that a copy of the replica rejects the whole.
+pub(super) fn check_malformed(replica: &Replica, valid: &[u8]) -> Result<(), Violation> {
+    let Settings { group, me, .. } = replica.settings();
+    let child = |member, first, parent| {
+        [
+            span("a", UNUSED, 1, 2, vec![]),
+            span(member, UNUSED + 1, first, 9, id(3, "a", UNUSED, parent)),
+        ]
+        .concat()
+    };
+    let mut cases = vec![
+        ("an unknown kind", vec![0x08, 9]),
+        ("an unknown sender", delimited(2, &delimited(1, b"z"))),
+        (
+            "the receiver as its sender",
+            delimited(2, &delimited(1, group.name(*me).as_bytes())),
+        ),
+        ("a stranger's head", delimited(2, &id(2, "z", 1, 1))),
+        ("a head with the number 0", delimited(2, &id(2, "a", 1, 0))),
+        ("an undecodable message", delimited(3, &[7])),
+        ("a stranger's message", message("z", &[("a", 1)])),
+        (
+            "a stranger's clock entry",
+            message("a", &[("a", 1), ("z", 1)]),
+        ),
+        ("a message without a number", message("a", &[("b", 1)])),
+        ("an empty range", span("a", UNUSED, 2, 1, vec![])),
+        (
+            "a number beyond 32 bits",
+            span("a", UNUSED, 1, MAX_SEQ + 1, vec![]),
+        ),
+        ("an undelivered parent", child("a", 4, 3)),
+        ("a parent that is not earlier", child("a", 2, 2)),
+        ("a parent of another member", child("b", 3, 2)),
+        (
+            "an undelivered add",
+            delimited(4, &delimited(2, &id(4, "a", UNUSED, 1))),
+        ),
+    ];
+    if let Some(head) = replica.store().heads().first() {
+        let moved = span(
+            group.name(head.member),
+            head.incarnation,
+            head.seq + 1,
+            head.seq + 1,
+            vec![],
+        );
+        cases.push(("another start of a known incarnation", moved));
+    }
+    let mut copy = replica.clone();
+    for (case, field) in cases {
+        let result = Update::from_bytes(&[valid, &field].concat().into())
+            .and_then(|update| copy.receive(update));
+        require!(
+            NO_POISON,
+            result.is_err() && copy == *replica,
+            "an update with {case} is accepted or takes effect"
+        );
+    }
+    Ok(())
+}
+
+/// Checks that a packet is refused without its window, and that a flipped bit in its piece yields no message.
+pub(super) fn check_packet(receiver: &Driver, valid: &Packet) -> Result<(), Violation> {
+    require!(
+        NO_POISON,
+        transfer::Packet::from_bytes(&valid.sent.update().to_bytes()).is_err(),
+        "an update without a window is accepted"
+    );
+    if !valid.sent.has_piece() {
+        return Ok(());
+    }
+    // The piece is the last field.
+    let mut wire = valid.wire.to_vec();
+    *wire.last_mut().expect("the piece is not empty") ^= 2;
+    let packet = transfer::Packet::from_bytes(&wire.into()).map_err(rejected)?;
+    let mut replica = receiver.replica().clone();
+    let result = receiver
+        .transfers
+        .clone()
+        .receive(&mut replica, packet, MAX_WINDOW);
+    require!(
+        NO_POISON,
+        !matches!(result, Ok((Some(commit), _)) if commit.needs_sync),
+        "a part is applied although it differs from its digest"
+    );
+    Ok(())
+}
+
+/// Checks that a new replica of this member can use and store the last sequence number, but no further one.
+pub(super) fn check_overflow(settings: &Arc<Settings>) -> Result<(), Violation> {
+    let mut replica = Replica::new(Arc::clone(settings), Store::new(settings), 1);
+    let history = span(
+        settings.group.name(settings.me),
+        UNUSED,
+        1,
+        MAX_SEQ - 1,
+        vec![],
+    );
+    Update::from_bytes(&history.into())
+        .and_then(|update| replica.apply(update))
+        .map_err(rejected)?;
+    for expected in [Ok(MAX_SEQ), Err(SubmitError::ClockOverflow(MAX_SEQ))] {
+        let result = replica
+            .submit(&FramedRequest::Send(Box::default()))
+            .map(|(submitted, _)| submitted.seq);
+        require!(
+            STAMP_UNIQUE,
+            result == expected,
+            "a submit returns {result:?}, expected {expected:?}"
+        );
+    }
+    Store::from_bytes(settings, &replica.store().to_bytes(settings).into()).map_err(rejected)?;
+    Ok(())
+}
+
+/// Encodes a length-delimited field.
+fn delimited(number: u32, payload: &[u8]) -> Vec<u8> {
+    let mut field = Vec::new();
+    put_bytes(number, payload, &mut field);
+    field
+}

@@ -1,0 +1,326 @@
+//! `counter/deltas`: every short sequence of counts, lost deltas, pulls and restarts on three `PnCounters`.
+
+use std::array;
+
+use concord_checker::registry::Precompiled;
+use concord_counter::{CounterSummary, Direction, Generation, PnCounters, SavedCounters};
+use concord_model_harness::lockstep::{self, Comparison, Pair, SeededBug, compare};
+use concord_model_harness::story;
+use concord_model_harness::violation::{braced, joined};
+use concord_search::model::{Checkable, MarkKind};
+use concord_search::readable;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// Returns the model `counter/deltas`.
+pub fn model() -> Precompiled<impl Checkable> {
+    lockstep::model::<Ring>()
+}
+
+const NAMES: [&str; 3] = ["a", "b", "c"];
+const SUMS: [(&str, Direction); 4] = [
+    ("x", Direction::Incr),
+    ("y", Direction::Incr),
+    ("x", Direction::Decr),
+    ("z", Direction::Incr),
+];
+/// The writers are `a`, `b`, and `a` after its restart.
+const RESTARTED: usize = 2;
+
+/// A value for each writer and each of the [`SUMS`].
+type Table<T> = [[T; SUMS.len()]; RESTARTED + 1];
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Action {
+    Count { node: usize, sum: usize, push: Push },
+    Pull { from: usize, to: usize },
+    Restart { has_backup: bool },
+}
+
+/// The fate of the delta that a replica can send after a count.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Push {
+    Later,
+    Delivered,
+    Lost,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Ring {
+    replicas: [Replica; NAMES.len()],
+    /// The first replica at the start, until it restarts.
+    backup: Option<Replica>,
+    /// The number of [`SUMS`] that the first replica has counted on.
+    used_sums: usize,
+    reuses_generation: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Replica {
+    counters: PnCounters,
+    /// Equal counters can have different summaries, so the search must not merge them.
+    summary: CounterSummary,
+    totals: Table<u64>,
+    is_changed: Table<bool>,
+}
+
+impl Replica {
+    fn new(node: usize, generation: u8) -> Self {
+        let counters = PnCounters::new(NAMES[node], Generation([generation; 16]));
+        Self {
+            summary: counters.summary(),
+            counters,
+            totals: Table::default(),
+            is_changed: Table::default(),
+        }
+    }
+
+    fn raise(&mut self, totals: &Table<u64>) {
+        let own = self.totals.as_flattened_mut().iter_mut();
+        let own = own.zip(self.is_changed.as_flattened_mut());
+        for ((total, is_changed), theirs) in own.zip(totals.as_flattened()) {
+            *is_changed |= theirs > total;
+            *total = (*total).max(*theirs);
+        }
+    }
+
+    fn pull(&mut self, from: &Self) {
+        let delta = from.counters.changes_since(&self.counters.summary());
+        self.counters.merge(&delta);
+        self.raise(&from.totals);
+    }
+
+    fn sums(&self) -> [u128; SUMS.len()] {
+        SUMS.map(|(key, direction)| self.counters.sum(key, direction))
+    }
+
+    fn expected_sums(&self) -> [u128; SUMS.len()] {
+        array::from_fn(|sum| self.totals.iter().map(|it| u128::from(it[sum])).sum())
+    }
+}
+
+impl Ring {
+    fn count(&mut self, node: usize, sum: usize, push: Push) {
+        let has_restarted = node == 0 && self.backup.is_none();
+        let writer = if has_restarted { RESTARTED } else { node };
+        let (key, direction) = SUMS[sum];
+        let amount = amount(node, sum);
+        let replica = &mut self.replicas[node];
+        let counted = match direction {
+            Direction::Incr => replica.counters.increment(key, amount),
+            Direction::Decr => replica.counters.decrement(key, amount),
+        };
+        counted.expect("small amounts do not overflow");
+        replica.totals[writer][sum] += amount;
+        replica.is_changed[writer][sum] = true;
+        self.used_sums = self.used_sums.max(sum + 1);
+        story::event(MarkKind::Local, &NAMES[node]);
+        if push == Push::Later {
+            return;
+        }
+
+        let delta = replica.counters.take_changes();
+        let is_changed = std::mem::take(&mut replica.is_changed);
+        let changes: Table<u64> = array::from_fn(|writer| {
+            array::from_fn(|sum| replica.totals[writer][sum] * u64::from(is_changed[writer][sum]))
+        });
+        if story::is_told() {
+            let kind = match push {
+                Push::Lost => MarkKind::Lost,
+                _ => MarkKind::Message,
+            };
+            story::at_once(kind, &NAMES[node], &NAMES[node + 1], &totals_text(&changes));
+        }
+        if push == Push::Delivered {
+            let next = &mut self.replicas[node + 1];
+            next.counters.merge(&delta);
+            next.raise(&changes);
+        }
+    }
+
+    fn restart(&mut self, has_backup: bool) {
+        let backup = self.backup.take().expect("a replica restarts once");
+        story::event(MarkKind::Crash, &NAMES[0]);
+        story::event(MarkKind::Fault, &NAMES[0]);
+        story::event(MarkKind::Start, &NAMES[0]);
+        self.replicas[0] = if has_backup {
+            let counters = SavedCounters::from(&backup.counters).restart(Generation([2; 16]));
+            Replica {
+                counters: counters.expect("the generation is new"),
+                ..backup
+            }
+        } else {
+            Replica::new(0, if self.reuses_generation { 1 } else { 2 })
+        };
+    }
+}
+
+/// Describes each of the [`SUMS`] that is not 0, such as `x: +2`.
+fn sum_texts(sums: [u128; SUMS.len()]) -> impl Iterator<Item = String> {
+    let used = SUMS.into_iter().zip(sums).filter(|(_, sum)| *sum > 0);
+    used.map(|((key, direction), sum)| format!("{key}: {}{sum}", ['+', '-'][direction as usize]))
+}
+
+fn sums_text(sums: &[u128; SUMS.len()]) -> String {
+    braced(sum_texts(*sums))
+}
+
+fn totals_text(totals: &Table<u64>) -> String {
+    let writers = ["a", "b", "the restarted a"].into_iter().zip(totals);
+    let texts = writers.flat_map(|(writer, totals)| {
+        sum_texts(totals.map(u128::from)).map(move |sum| format!("{sum} of {writer}"))
+    });
+    joined(texts, ", ")
+}
+
+/// The amounts differ, so that one count cannot pass for another.
+const fn amount(node: usize, sum: usize) -> u64 {
+    (1 + sum + 10 * node) as u64
+}
+
+impl Pair for Ring {
+    type Strategies = bool;
+    type Action = Action;
+
+    const NAME: &str = "counter/deltas";
+    const STATEMENT: &str = "A replica reads the sum of the greatest totals that have reached it. \
+        Whatever deltas were lost, one pull brings it all totals of its peer.";
+    const WITNESS: (&str, &str) = (
+        "count_behind_a_lost_one",
+        "A replica has a later count of a writer, and lacks an earlier one.",
+    );
+    const VARIANTS: &[SeededBug<bool>] = &[SeededBug {
+        name: "generation_kept",
+        statement: "A replica keeps its generation after the loss of its disk.",
+        seed: |reuses_generation| *reuses_generation = true,
+    }];
+    const SETUPS: &[&str] = &["with one count at two replicas"];
+    const KINDS: &[&str] = &["count", "pull", "restart"];
+    const STEPS: u8 = 4;
+    const RESTRICTIONS: &[&str] = &[
+        "the changes that a replica sends arrive at once or never",
+        "replica b only increments one key and its changes always arrive, and c never counts",
+        "counts pass only from a to b, from b to c, and from c to a",
+        "only replica a restarts, and only once, with an empty disk or a backup of its first count",
+    ];
+
+    fn new(_: &str, reuses_generation: bool) -> Self {
+        let mut ring = Self {
+            replicas: array::from_fn(|node| Replica::new(node, 1)),
+            backup: Some(Replica::new(0, 1)),
+            used_sums: 0,
+            reuses_generation,
+        };
+        ring.count(0, 0, Push::Delivered);
+        ring.backup = Some(ring.replicas[0].clone());
+        ring
+    }
+
+    fn actions(&self) -> Vec<Action> {
+        let mut actions = Vec::new();
+        // Unused sums hardly differ, so only the first of them is counted on.
+        for sum in 0..SUMS.len().min(self.used_sums + 1) {
+            let pushes = [Push::Later, Push::Delivered, Push::Lost];
+            actions.extend(pushes.map(|push| Action::Count { node: 0, sum, push }));
+        }
+        actions.push(Action::Count {
+            node: 1,
+            sum: 0,
+            push: Push::Delivered,
+        });
+        actions.extend([(0, 1), (1, 2), (2, 0)].map(|(from, to)| Action::Pull { from, to }));
+        if self.backup.is_some() {
+            actions.extend([false, true].map(|has_backup| Action::Restart { has_backup }));
+        }
+        actions
+    }
+
+    fn kind(action: &Action) -> &'static str {
+        match action {
+            Action::Count { .. } => "count",
+            Action::Pull { .. } => "pull",
+            Action::Restart { .. } => "restart",
+        }
+    }
+
+    fn step(&mut self, action: Action) -> Comparison {
+        match action {
+            Action::Count { node, sum, push } => self.count(node, sum, push),
+            Action::Pull { from, to } => {
+                story::at_once(MarkKind::Message, &NAMES[to], &NAMES[from], &"summary");
+                story::at_once(
+                    MarkKind::Answer,
+                    &NAMES[from],
+                    &NAMES[to],
+                    &"missing totals",
+                );
+                let sender = self.replicas[from].clone();
+                self.replicas[to].pull(&sender);
+            }
+            Action::Restart { has_backup } => self.restart(has_backup),
+        }
+        for (node, name) in NAMES.iter().enumerate() {
+            let replica = &mut self.replicas[node];
+            replica.summary = replica.counters.summary();
+            let subject = || format!("the sums of {name}");
+            compare!(
+                subject(),
+                replica.sums(),
+                replica.expected_sums(),
+                sums_text
+            );
+
+            let mut pulled = replica.clone();
+            let peer = (node + NAMES.len() - 1) % NAMES.len();
+            pulled.pull(&self.replicas[peer]);
+            let subject = || format!("the sums of {name} if it pulled from {} now", NAMES[peer]);
+            compare!(subject(), pulled.sums(), pulled.expected_sums(), sums_text);
+        }
+        Ok(())
+    }
+
+    fn is_witness(&self) -> bool {
+        matches!(self.replicas[1].totals[0], [_, 0, later, _] if later > 0)
+    }
+
+    fn describe(action: &Action) -> String {
+        match *action {
+            Action::Count { node, sum, push } => {
+                let (key, direction) = SUMS[sum];
+                let verb = match direction {
+                    Direction::Incr => "increments",
+                    Direction::Decr => "decrements",
+                };
+                let changes = match push {
+                    Push::Later => String::new(),
+                    Push::Delivered => format!(", and {} merges its changes", NAMES[node + 1]),
+                    Push::Lost => ", and its changes are lost".to_owned(),
+                };
+                let amount = amount(node, sum);
+                format!("{} {verb} {key} by {amount}{changes}", NAMES[node])
+            }
+            Action::Pull { from, to } => format!("{} pulls from {}", NAMES[to], NAMES[from]),
+            Action::Restart { has_backup: true } => "a restarts from its backup".to_owned(),
+            Action::Restart { has_backup: false } => "a loses its disk and restarts".to_owned(),
+        }
+    }
+
+    fn describe_setup(_: &str) -> String {
+        "the replicas start, and a has incremented x by 1, which b has merged".to_owned()
+    }
+
+    fn views(&self) -> Vec<(String, String)> {
+        let replicas = NAMES.iter().zip(&self.replicas);
+        Vec::from_iter(
+            replicas.map(|(name, replica)| (name.to_string(), sums_text(&replica.sums()))),
+        )
+    }
+
+    fn displayed(&self) -> Value {
+        readable::parts(array::from_fn::<_, 3, _>(|node| {
+            (NAMES[node], sums_text(&self.replicas[node].sums()).into())
+        }))
+    }
+}

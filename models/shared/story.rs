@@ -1,0 +1,158 @@
+//! The events of a counterexample, reported by the code that makes them happen.
+//!
+//! A step can send, deliver and lose several messages, and its action does not tell which. So the simulated disks,
+//! networks and hosts report their events, and [`marks`] takes the steps again to collect them. A search formats nothing.
+
+use std::cell::RefCell;
+use std::fmt::Display;
+
+use concord_search::model::{Checkable, Mark, MarkKind};
+use stateright::Model;
+
+/// The sender, the receiver and the label of a message.
+#[derive(PartialEq)]
+struct Message(String, String, String);
+
+impl Message {
+    fn mark(self, kind: MarkKind) -> Mark {
+        let Message(from, to, label) = self;
+        Mark::new(kind, to).from(from).saying(label)
+    }
+}
+
+enum Event {
+    Mark(Mark),
+    Sent(Message),
+    Ended(MarkKind, Message),
+    Outcome(String),
+}
+
+thread_local! {
+    /// The events so far. `Some` only while [`collect`] runs.
+    static EVENTS: RefCell<Option<Vec<Event>>> = const { RefCell::new(None) };
+}
+
+/// Returns whether a step is being described, for a report whose arguments take work to compute.
+pub fn is_told() -> bool {
+    EVENTS.with_borrow(Option::is_some)
+}
+
+fn report(event: &dyn Fn() -> Event) {
+    if is_told() {
+        let event = event();
+        EVENTS.with_borrow_mut(|events| events.get_or_insert_default().push(event));
+    }
+}
+
+fn message(from: &dyn Display, to: &dyn Display, label: &dyn Display) -> Message {
+    Message(from.to_string(), to.to_string(), label.to_string())
+}
+
+/// Reports an event that involves one participant.
+pub fn event(kind: MarkKind, lane: &dyn Display) {
+    report(&|| Event::Mark(Mark::new(kind, lane.to_string())));
+}
+
+/// Reports that a message is put in flight.
+pub fn sent(from: &dyn Display, to: &dyn Display, label: &dyn Display) {
+    report(&|| Event::Sent(message(from, to, label)));
+}
+
+/// Reports that a message arrives or is lost. It is the oldest one that was [`sent`] with these arguments, or else it was
+/// in flight initially.
+pub fn arrow(kind: MarkKind, from: &dyn Display, to: &dyn Display, label: &dyn Display) {
+    report(&|| Event::Ended(kind, message(from, to, label)));
+}
+
+/// Reports a message that arrives or is lost in the moment in which it is sent.
+pub fn at_once(kind: MarkKind, from: &dyn Display, to: &dyn Display, label: &dyn Display) {
+    report(&|| Event::Mark(message(from, to, label).mark(kind)));
+}
+
+/// Adds a clause to the text of the step, such as `but the call is refused`.
+pub fn outcome(clause: &dyn Display) {
+    report(&|| Event::Outcome(clause.to_string()));
+}
+
+/// Runs code whose events are not part of the execution, such as an oracle's trial on a copy.
+pub fn untold<T>(run: impl FnOnce() -> T) -> T {
+    let _outer = Outer(EVENTS.take());
+    run()
+}
+
+/// The collection that another one interrupts. It also resumes if a step panics.
+struct Outer(Option<Vec<Event>>);
+
+impl Drop for Outer {
+    fn drop(&mut self) {
+        EVENTS.set(self.0.take());
+    }
+}
+
+fn collect<M: Model>(model: &M, state: &M::State, action: M::Action) -> Vec<Event> {
+    let _outer = Outer(EVENTS.replace(Some(Vec::new())));
+    model.next_state(state, action);
+    EVENTS.take().unwrap_or_default()
+}
+
+/// Returns `text` or else the action's own text, followed by the [outcomes](outcome) that it has in this state.
+pub fn step_text<M: Checkable>(
+    model: &M,
+    state: &M::State,
+    action: &M::Action,
+    text: Option<String>,
+) -> String {
+    let mut clauses = vec![text.unwrap_or_else(|| model.describe(action))];
+    for event in collect(model, state, action.clone()) {
+        if let Event::Outcome(clause) = event {
+            clauses.push(clause);
+        }
+    }
+    clauses.join(", ")
+}
+
+/// Implements [`Checkable::marks`].
+pub fn marks<M: Model<Action: Clone>>(
+    model: &M,
+    states: &[M::State],
+    actions: &[M::Action],
+) -> Vec<Vec<Mark>> {
+    let steps = states.iter().zip(actions);
+    draw(Vec::from_iter(steps.map(|(state, action)| {
+        collect(model, state, action.clone())
+    })))
+}
+
+fn draw(steps: Vec<Vec<Event>>) -> Vec<Vec<Mark>> {
+    let mut in_flight: Vec<(Message, usize)> = Vec::new();
+    let mut rows = Vec::new();
+    for (step, events) in (1..).zip(steps) {
+        let mut marks: Vec<Mark> = Vec::new();
+        for event in events {
+            match event {
+                Event::Mark(mark) => marks.push(mark),
+                Event::Sent(message) => in_flight.push((message, step)),
+                Event::Ended(kind, message) => {
+                    let index = in_flight.iter().position(|(sent, _)| *sent == message);
+                    let sent = match index {
+                        Some(index) if kind == MarkKind::Repeated => in_flight[index].1,
+                        Some(index) => in_flight.remove(index).1,
+                        None => 0,
+                    };
+                    marks.push(message.mark(kind).sent(sent));
+                }
+                Event::Outcome(_) => {}
+            }
+        }
+        // One commit is several writes to the simulated disk.
+        marks.dedup_by(|mark, earlier| mark == earlier && mark.from.is_none());
+        // A message that is still in flight begins at an event of its sender.
+        for (Message(from, ..), _) in in_flight.iter().filter(|(_, sent)| *sent == step) {
+            if marks.iter().all(|mark| mark.lane != *from) {
+                marks.push(Mark::new(MarkKind::Local, from));
+            }
+        }
+        rows.push(marks);
+    }
+    rows
+}
