@@ -1,4 +1,4 @@
-// A file of its own, so that `tests/doctests` can run its example.
+// A file of its own, so that `tests/manual/doctests` can run its example.
 #![doc = include_str!("lib.md")]
 #![cfg_attr(
     not(feature = "default"),

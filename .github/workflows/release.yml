@@ -41,7 +41,7 @@ jobs:
           cache: false
       - run: python packages/release.py --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - run: python -m pip install mypy==2.5.0 pytest==9.2.0
-      - run: python -m pytest tests/packages --release target/dist
+      - run: python -m pytest tests/addons/packages --release target/dist
       - name: Run the archive's command
         run: |
           python -c 'import glob, shutil; shutil.unpack_archive(*glob.glob("target/dist/*.zip"), *glob.glob("target/dist/*.tar.gz"), "unpacked")'

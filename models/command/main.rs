@@ -9,6 +9,8 @@ use clap::Command;
 use concord_cli::console::with_process_console;
 use concord_cli::program::{EXIT_CODES, Program};
 use concord_cli::registry::Registry;
+// The manifest names these only for their features.
+use {concord_base as _, k256 as _, prost as _};
 
 /// The built-in models allocate in all threads at once, and drop what others allocated.
 #[global_allocator]

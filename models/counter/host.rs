@@ -1,6 +1,6 @@
 //! A counter node on a store in memory, also as a plain value for models that compare and store their nodes.
 //!
-//! `tests/adapters/simulation` includes this file.
+//! `tests/nodes/adapters/simulation` includes this file.
 
 use std::sync::Arc;
 

@@ -53,7 +53,7 @@ macro_rules! patched {
     };
 }
 
-/// Accounts for a defect that a test in `tests/systems/pullsync` rules out.
+/// Accounts for a defect that a test in `tests/pullsync/core` rules out.
 macro_rules! tested {
     ($id:literal, $test:literal) => {
         NotExpressible {

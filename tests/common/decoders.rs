@@ -3,7 +3,7 @@
 //! An external fuzzer can drive the same targets. If `CONCORD_FUZZ` names a target, the corpus test checks standard
 //! input instead, as in
 //! `CONCORD_FUZZ=msg cargo test --test causal decode_as_their_names_specify < FILE`. With coverage:
-//! `AFL_CRASH_EXITCODE=101 CONCORD_FUZZ=msg cargo afl fuzz -i tests/systems/causal/corpus/msg -o target/afl
+//! `AFL_CRASH_EXITCODE=101 CONCORD_FUZZ=msg cargo afl fuzz -i tests/causal/core/corpus/msg -o target/afl
 //! -- $TEST --exact fuzz::corpus_files_decode_as_their_names_specify`, where `$TEST` is what
 //! `cargo afl test --test causal --no-run` built. Add the inputs that it finds to the corpus.
 

@@ -6,7 +6,6 @@ pub mod decoders;
 pub mod formats;
 pub mod members;
 pub mod notation;
-pub mod peer;
 pub mod process;
 pub mod proxy;
 pub mod resp;

@@ -6,7 +6,7 @@ use crate::page::{Page, root};
 use crate::session::{Session, on_free_ports};
 
 /// The file that includes pages as doctests.
-const PROGRAMS: &str = "tests/doctests/lib.rs";
+const PROGRAMS: &str = "tests/manual/doctests/lib.rs";
 
 /// The parts of the manual. Each has a test of its own, so that they run in parallel.
 const PARTS: [&str; 5] = ["code", "reference", "running", "start", "systems"];

@@ -2,10 +2,13 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+#[path = "../causal/node/process/mod.rs"]
 mod causal;
+#[path = "../counter/node/process/mod.rs"]
 mod counter;
 #[cfg(unix)]
 mod operations;
+#[path = "../pullsync/node/process/mod.rs"]
 mod pullsync;
 mod saved;
 

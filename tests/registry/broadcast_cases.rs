@@ -43,7 +43,7 @@ fn outcomes_match_the_snapshot_that_loom_reads() {
             lines.extend(texts.iter().map(|text| format!("  {text}")));
         }
     }
-    insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
+    insta::with_settings!({ snapshot_path => "snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
         insta::assert_snapshot!("broadcast_outcomes", lines.join("\n"));
     });
 }

@@ -176,7 +176,7 @@ pub(crate) fn counterexamples_match_snapshots(system: &System) {
             .collect();
         let name = found.file_name();
         let name = name.trim_end_matches(".json");
-        insta::with_settings!({ snapshot_path => "../snapshots/counterexamples", prepend_module_to_snapshot => false, omit_expression => true }, {
+        insta::with_settings!({ snapshot_path => "snapshots/counterexamples", prepend_module_to_snapshot => false, omit_expression => true }, {
             insta::assert_snapshot!(name, steps.join("\n"));
         });
     }

@@ -82,7 +82,7 @@ fn model_list_matches_snapshot() {
             absent.join(" ")
         ));
     }
-    insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
+    insta::with_settings!({ snapshot_path => "snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
         insta::assert_snapshot!("list", lines.join("\n"));
     });
 }

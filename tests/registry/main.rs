@@ -306,7 +306,7 @@ fn graphs_match_snapshot() {
             (subject.name(), shape(&model.expect("it is a model")))
         })
         .collect();
-    insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
+    insta::with_settings!({ snapshot_path => "snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
         insta::assert_json_snapshot!("graphs", shapes);
     });
 }

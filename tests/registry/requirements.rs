@@ -21,7 +21,7 @@ An empty cell means that there is no such evidence.
 `INSTA_UPDATE=always cargo test --workspace --test registry requirements::` writes this file.
 ";
 
-/// The files below `tests/loom`, with the requirements that they assert.
+/// The files of loom tests, as `SUBJECT/NAME`, with the requirements that they assert.
 const LOOM: &[(&str, &str)] = &[
     (
         "broadcast/cases",
@@ -284,10 +284,8 @@ fn listed_loom_tests_proofs_and_requirements_exist() {
         assert!(known.iter().any(|known| known.id == id), "{id}");
     }
     for (name, _) in LOOM {
-        assert!(
-            root().join(format!("tests/loom/{name}.rs")).is_file(),
-            "{name}"
-        );
+        let file = format!("tests/{}.rs", name.replace('/', "/loom/"));
+        assert!(root().join(file).is_file(), "{name}");
     }
     let proofs = Vec::from_iter(
         concord_proofs::proofs()

@@ -9,6 +9,9 @@
 mod baselines;
 mod breaks;
 mod merges;
+#[path = "../../../tests/counter/node/peer.rs"]
+#[allow(dead_code, reason = "the bench uses only a part")]
+mod peer;
 mod replication;
 mod requests;
 mod server;

@@ -3,7 +3,7 @@
 //! Each message has the entries of one peer for 1,000 scattered keys, and is synced before its reply. The time is that of
 //! the whole process until it has exited, so it includes all folds.
 
-use common::peer::Peer;
+use crate::peer::Peer;
 use concord::systems::counter::transfer::Version;
 
 use super::baselines::CounterMap;

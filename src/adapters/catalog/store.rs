@@ -3,7 +3,7 @@
 //! Each call is one transaction. A read sees the versions and global numbers of one commit. A write checks for
 //! conflicts, chooses its timestamp and updates versions and numbers atomically, and is synced before the call returns.
 //! The assumptions of [`crate::Database`] apply. Memory use is bounded by the cache and the requested data, however
-//! much is stored. Tested with killed processes and on a simulated disk (`tests/adapters/catalog/{kill,disk}.rs`).
+//! much is stored. Tested with killed processes and on a simulated disk (`tests/catalog/node/{kill,disk}.rs`).
 
 use std::fmt;
 use std::path::Path;

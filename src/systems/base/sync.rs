@@ -2,7 +2,7 @@
 //! systems uses any directly.
 //!
 //! Shells import this module as `crate::sync`. The loom tests compile the same shell files against their own versions
-//! of these names, called *twins* (`tests/loom`). The atomic numbers and [`fence`] have no twins: the
+//! of these names, called *twins* (`tests/common/loom`). The atomic numbers and [`fence`] have no twins: the
 //! tests compile their real source. The results rely on these assumptions:
 //!
 //! - [`let_in`] allows no more interleavings than its twin.

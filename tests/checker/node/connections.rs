@@ -1,4 +1,4 @@
-//! Connections of nodes in Rust. `tests/network` compares their rules with a naive explorer.
+//! Connections of nodes in Rust. `tests/addons/network` compares their rules with a naive explorer.
 
 use concord_checker::Checked;
 use concord_checker::engine::Walks;

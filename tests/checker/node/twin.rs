@@ -1,5 +1,5 @@
-//! A protocol that `tests/starters/twin/node.py` also implements. Both run the cases in that folder, and must match one
-//! snapshot: this test checks the side of Rust, and `tests/starters/run.py` that of Python.
+//! A protocol that `tests/addons/starters/twin/node.py` also implements. Both run the cases in that folder, and must match one
+//! snapshot: this test checks the side of Rust, and `tests/addons/starters/run.py` that of Python.
 //!
 //! Node 0 grants increasing ids, with random gaps. The node that is called repeats its request until it has a grant.
 //! Each request extends the session of its call, which must not expire while the client waits.
@@ -11,7 +11,7 @@ use concord_node::{Context, Key, Node, Nodes, Scenario};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-const CASES: &str = include_str!("../../starters/twin/cases.json");
+const CASES: &str = include_str!("../../addons/starters/twin/cases.json");
 const PROPERTIES: [&str; 5] = [
     "assertions",
     "calls_return",

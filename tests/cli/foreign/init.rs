@@ -1,4 +1,4 @@
-//! `init`: the files that it writes. `tests/starters` and `tests/packages` run them.
+//! `init`: the files that it writes. `tests/addons/starters` and `tests/addons/packages` run them.
 
 use std::fs;
 

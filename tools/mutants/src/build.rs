@@ -21,9 +21,6 @@ const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic
 
 const FEATURES: &str = "concord/cli,concord/nodes,concord/distributed";
 
-/// The target of the tests that need an adapter. It has one module for each system.
-const ADAPTER_TESTS: &str = "adapters";
-
 /// The directories of a mutation run.
 #[derive(Debug)]
 pub(crate) struct Folders {
@@ -86,15 +83,25 @@ pub(crate) fn build(
     judges: &BTreeSet<&str>,
 ) -> Result<Built> {
     let cores = Vec::from_iter(crates(judges).map(|name| format!("concord-{name}")));
-    let mut packages = vec!["-p", "concord", "-p", "concord-systems-tests"];
-    packages.extend(["-p", "concord-adapters-tests"]);
-    packages.extend(cores.iter().flat_map(|package| ["-p", package]));
+    let targets = Vec::from_iter(integration_tests(judges));
+    let tests = Vec::from_iter(
+        targets
+            .iter()
+            .map(|it| format!("concord-{}-tests", it.replace('_', "-"))),
+    );
+    let mut packages = vec!["-p", "concord"];
+    packages.extend(
+        cores
+            .iter()
+            .chain(&tests)
+            .flat_map(|package| ["-p", package]),
+    );
     // The proofs include the text of some cores, and cannot be built with switches in it.
     packages.extend(["--no-default-features", "--features", FEATURES]);
 
     // `cargo test` would build the command only for an integration test of its package, and those need the proofs.
-    let mut command_and_tests = vec!["build", "--bin", "concord", "--test", ADAPTER_TESTS];
-    command_and_tests.extend(judges.iter().flat_map(|judge| ["--test", judge]));
+    let mut command_and_tests = vec!["build", "--bin", "concord"];
+    command_and_tests.extend(targets.iter().flat_map(|target| ["--test", target]));
     let unit_tests = vec!["test", "--no-run", "--lib"];
     // With equal packages, both commands resolve equal features and share their libraries.
     let commands =
@@ -150,16 +157,15 @@ pub(crate) fn models(
 
 /// Returns the keys in [`Built::tests`] of the programs that have tests of `judges`.
 pub(crate) fn test_targets(judges: &BTreeSet<&str>) -> Vec<String> {
-    let integration = judges.iter().copied().chain([ADAPTER_TESTS]);
     let unit = crates(judges).map(|name| format!("concord_{name}"));
-    integration.map(str::to_owned).chain(unit).collect()
+    integration_tests(judges).chain(unit).collect()
 }
 
-/// Returns whether a test of one of the [`test_targets`] belongs to a system that is not among `judges`.
-pub(crate) fn is_of_other_system(target: &str, test: &str, judges: &BTreeSet<&str>) -> bool {
-    let module = test.split("::").next().unwrap_or_default();
-    let is_system = systems::SYSTEMS.iter().any(|system| system.name == module);
-    target == ADAPTER_TESTS && is_system && !judges.contains(module)
+/// Returns the test targets of the cores and the nodes of `judges`. The store of `merkle` has no node.
+fn integration_tests(judges: &BTreeSet<&str>) -> impl Iterator<Item = String> {
+    let nodes = judges.iter().filter(|judge| **judge != "merkle");
+    let cores = judges.iter().map(|judge| (*judge).to_owned());
+    cores.chain(nodes.map(|judge| format!("{judge}_node")))
 }
 
 /// Returns the folder names of the crates whose unit tests run.
@@ -352,16 +358,6 @@ mod tests {
             spans: spans.collect(),
         };
         blame(&error, &BTreeMap::from([("a.rs".into(), written)]))
-    }
-
-    #[test]
-    fn only_the_adapter_tests_of_other_systems_are_left_out() {
-        let judges = BTreeSet::from(["counter"]);
-        let is_left_out = |target, test| is_of_other_system(target, test, &judges);
-        assert!(is_left_out(ADAPTER_TESTS, "causal::files::reopens"));
-        assert!(!is_left_out(ADAPTER_TESTS, "counter::disk::reopens"));
-        assert!(!is_left_out(ADAPTER_TESTS, "shared::reopens"));
-        assert!(!is_left_out("concord_base", "proto::tests::decodes"));
     }
 
     #[test]

@@ -124,7 +124,6 @@ impl<'a> Judges<'a> {
         for target in build::test_targets(judges) {
             listed.extend(Test::list(&target, built, folders)?);
         }
-        listed.retain(|test| !build::is_of_other_system(&test.judge, &test.name, judges));
         let tests = parallel::each(jobs, &listed, |test| test.baseline(folders))?;
         let (slow, tests): (Vec<_>, _) = tests.into_iter().partition(Test::is_slow);
         Ok(Judges {

@@ -1,3 +1,0 @@
-//! The tweet statistics on their database.
-
-mod storage;
