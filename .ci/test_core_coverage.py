@@ -8,7 +8,7 @@ from typing import Any
 
 from core_coverage import ROOT, SYSTEMS, WRAPPER, core_path, merge
 
-FILE = "concord/src/systems/counter/wal/mod.rs"
+FILE = "concord/src/systems/counter/process/mod.rs"
 
 
 def function(first_line: int, *counts: int) -> dict[str, Any]:
@@ -31,7 +31,7 @@ class CoverageTest(unittest.TestCase):
             self.assertFalse(is_instrumented(package), package)
 
     def test_only_current_cores_count(self) -> None:
-        self.assertEqual(core_path(FILE), Path("counter/wal/mod.rs"))
+        self.assertEqual(core_path(FILE), Path("counter/process/mod.rs"))
         for name in ["counter/shell/commit.rs", "counter/replay/step.rs", "stats/step.rs"]:
             self.assertIsNone(core_path(f"src/systems/{name}"))
         self.assertIsNone(core_path("models/counter/lib.rs"))

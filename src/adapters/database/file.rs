@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind, Read};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use concord_counter::wal::Recovered;
+use concord_wal::Recovered;
 use redb::backends::FileBackend;
 use redb::{Durability, ReadTransaction, ReadableDatabase, StorageBackend, WriteTransaction};
 use tempfile::{NamedTempFile, TempPath};

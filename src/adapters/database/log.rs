@@ -6,7 +6,7 @@
 use std::io;
 use std::thread::JoinHandle;
 
-use concord_counter::wal::{Checkpoint, Host, Note, Recovered};
+use concord_wal::{Checkpoint, Host, Note, Recovered};
 use redb::{Durability, ReadTransaction, WriteTransaction};
 
 use super::file::{Kind, begin, commit};

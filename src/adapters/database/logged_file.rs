@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use concord_counter::wal::{self, Checkpoint, Config, Recovered, Wal};
+use concord_wal::{self as wal, Checkpoint, Config, Recovered, Wal};
 use redb::{BackendError, StorageBackend};
 
 use super::deferred::{Failure, forward_locks};

@@ -8,7 +8,7 @@ use std::ops::{Bound, Range};
 use std::path::Path;
 use std::sync::Arc;
 
-use concord_counter::wal::Recovered;
+use concord_wal::Recovered;
 use data_encoding::HEXLOWER;
 use redb::backends::FileBackend;
 use redb::{

@@ -9,7 +9,7 @@ use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-pub(crate) use concord_causal::process::is_media_error;
+pub(crate) use concord_base::media::is_media_error;
 pub use verify::{Verification, VerifyError, verify};
 
 /// A part of a file that failed verification.

@@ -6,14 +6,13 @@ use redb::ReadTransaction;
 use thiserror::Error;
 
 use super::Damage;
-use crate::causal::StoreError;
+#[cfg(feature = "counter")]
 use crate::counter::CounterTables;
 use crate::database::CACHE_BYTES;
 use crate::database::file::{self, Kind};
 use crate::database::salvage::Salvage;
 use crate::database::schema::{Flaw, Schema, is_format};
 use crate::error::Error;
-use crate::{catalog, pullsync, stats};
 
 /// The result of [`verify`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -37,8 +36,9 @@ pub enum VerifyError {
     #[error(transparent)]
     Database(#[from] Error),
     /// The directory is not that of a causal node, cannot be opened, or is in use.
+    #[cfg(feature = "causal")]
     #[error(transparent)]
-    Directory(#[from] StoreError),
+    Directory(#[from] crate::causal::StoreError),
 }
 
 /// Verifies every record of a database file or of a causal node's directory. Changes nothing.
@@ -47,6 +47,7 @@ pub enum VerifyError {
 /// If `path` is not a store, cannot be opened, or is in use.
 pub fn verify(path: impl AsRef<Path>) -> Result<Verification, VerifyError> {
     let path = path.as_ref();
+    #[cfg(feature = "causal")]
     if path.is_dir() {
         return Ok(crate::causal::verify(path)?);
     }
@@ -87,10 +88,14 @@ fn verify_database(path: &Path) -> Result<Verification, Error> {
 fn kind_name(format: Option<&str>) -> &str {
     match format {
         None => "unknown",
+        #[cfg(feature = "counter")]
         Some(format) if is_format(format, &CounterTables::format()) => "counter",
-        Some(format) if format.starts_with(pullsync::FORMAT_PREFIX) => "pullsync",
-        Some(format) if format.starts_with(stats::FORMAT_PREFIX) => "stats",
-        Some(catalog::FORMAT) => "catalog",
+        #[cfg(feature = "pullsync")]
+        Some(format) if format.starts_with(crate::pullsync::FORMAT_PREFIX) => "pullsync",
+        #[cfg(feature = "counter")]
+        Some(format) if format.starts_with(crate::stats::FORMAT_PREFIX) => "stats",
+        #[cfg(feature = "catalog")]
+        Some(crate::catalog::FORMAT) => "catalog",
         Some(format) => format,
     }
 }
@@ -116,8 +121,10 @@ impl Kind for AnyKind {
 
     fn read(&self, from: &ReadTransaction) -> Result<Vec<Damage>, Flaw> {
         match kind_name(Some(&self.0)) {
+            #[cfg(feature = "counter")]
             "counter" => CounterTables::load_working(from).map(|_| Vec::new()),
-            "pullsync" => pullsync::invalid_records(from, &self.0),
+            #[cfg(feature = "pullsync")]
+            "pullsync" => crate::pullsync::invalid_records(from, &self.0),
             _ => Ok(Vec::new()),
         }
     }

@@ -221,6 +221,7 @@ fn patches(sources: &Path) -> Result<String> {
         "scale",
         "stats",
         "stats-models",
+        "wal",
     ] {
         table += &format!("# {}", patch(name)?);
     }

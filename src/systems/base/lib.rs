@@ -4,10 +4,12 @@
 //! The macros and the optional modules serve only the systems' crates, and may change in any release.
 
 mod choices;
+pub mod filter;
 #[cfg(feature = "hex")]
 pub mod hex;
 pub mod machine;
 pub mod map;
+pub mod media;
 #[cfg(feature = "proto")]
 pub mod proto;
 mod provable;

@@ -32,11 +32,12 @@ pub mod process;
 pub mod replay;
 pub mod shell;
 pub mod transfer;
-pub mod wal;
 
 // The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;
 
+#[doc(inline)]
+pub use concord_wal as wal;
 #[doc(inline)]
 pub use keys::{DataKey, Direction, Generation, KeyError, MAX_AMOUNT};
 pub use pn_counters::{

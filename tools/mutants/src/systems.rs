@@ -29,6 +29,10 @@ pub(crate) const SYSTEMS: &[System] = &[
         judges: &["counter"],
     },
     System {
+        name: "wal",
+        judges: &["counter"],
+    },
+    System {
         name: "stats",
         judges: &["stats"],
     },

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use concord_counter::transfer::Filter;
+use concord_base::filter::Filter;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{Scan, chunk};

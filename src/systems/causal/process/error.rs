@@ -61,10 +61,3 @@ pub struct Damage {
     /// A description of the records that were stored there.
     pub records: String,
 }
-
-/// Returns whether a read failed because data is lost: the file is too short, or the disk cannot read a sector.
-pub fn is_media_error(error: &io::Error) -> bool {
-    const EIO: i32 = 5;
-    error.kind() == io::ErrorKind::UnexpectedEof
-        || (cfg!(unix) && error.raw_os_error() == Some(EIO))
-}

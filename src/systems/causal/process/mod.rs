@@ -28,7 +28,7 @@ use bytes::Bytes;
 use checkpoint::Header;
 pub use directory::{Directory, copy_in_place};
 pub use encoding::DecodeError;
-pub use error::{Damage, Error, is_media_error};
+pub use error::{Damage, Error};
 use recovery::{Recovered, Source};
 use writer::Writer;
 

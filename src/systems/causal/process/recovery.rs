@@ -4,11 +4,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_base::media::is_media_error;
 
 use super::checkpoint::{self, CheckpointError, Header};
 use super::directory::Directory;
 use super::encoding::Reader;
-use super::error::{Damage, Error, is_media_error};
+use super::error::{Damage, Error};
 use super::layout::{self, CHECKPOINT, CLOCK};
 use super::reader::{Scan, path};
 use super::writer::{clock_text, parse_clock};

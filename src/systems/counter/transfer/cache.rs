@@ -12,11 +12,11 @@ mod merge;
 
 use std::ops::{ControlFlow, Range};
 
+use concord_base::filter::Filter;
 pub use merge::{Keys, LockCache, PendingMerge};
 
 use super::actions::is_shared;
 use super::entries::{ENTRY_OVERHEAD, Entries, Version};
-use super::filter::Filter;
 use super::listing::{self, Listing};
 use super::peer_versions::{CELL_BYTES, PeerVersions, WriterId};
 use super::record::Record;

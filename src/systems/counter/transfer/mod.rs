@@ -9,7 +9,6 @@
 pub(crate) mod actions;
 mod cache;
 mod entries;
-mod filter;
 mod lag;
 mod listing;
 mod memtable;
@@ -33,7 +32,6 @@ mod window;
 pub use actions::Action;
 pub use cache::{Cache, Cached, Capacity, Keys, LockCache, PendingMerge, Published, Sweep};
 pub use entries::{Changes, Entries, Version};
-pub use filter::Filter;
 pub use lag::Lag;
 pub use listing::Listing;
 pub use memtable::Memtable;

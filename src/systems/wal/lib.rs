@@ -22,6 +22,8 @@ mod recovery;
 use std::ops::Range;
 
 use anchor::{Anchor, Mark};
+// The build that checks the bug patches takes their switch from this crate.
+use concord_base as _;
 pub use order::{Host, Note};
 pub use recovery::Recovered;
 use serde::Serialize;
