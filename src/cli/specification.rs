@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, value_parser};
 use concord_checker::registry::Reduction;
-use concord_logs::conformance::{Coverage, Share, Specification};
+use concord_logs::conformance::{Coverage, Share, Specification, erased_specification};
 use concord_search::limits::Limits;
 use concord_search::readable::{cut, visible};
 
@@ -79,10 +79,11 @@ impl ModelArgs {
                 })?;
             }
         }
-        let specification = subject.specification(variant, self.budget.budget());
-        let specification = specification
-            .with_context(|| format!("{} cannot be stepped through", subject.name()))?
-            .limits(Limits {
+        let (model, settings) = subject
+            .configured(variant, self.budget.budget())
+            .with_context(|| format!("{} cannot be stepped through", subject.name()))?;
+        let specification =
+            erased_specification(model, subject.name(), variant, settings).limits(Limits {
                 max_states: self.max_states.map(|states| states as usize),
                 timeout: self.timeout,
                 memory: self.memory.or_else(default_memory),

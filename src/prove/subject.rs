@@ -8,7 +8,7 @@ use concord_checker::registry::{Budget, Claimed, Property, Subject, Variant};
 use concord_search::assurance::Comparison;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::{CORRECT, Counterexample, Origin};
-use concord_search::counterexample::rerun::{Rerun, replay};
+use concord_search::counterexample::rerun::{Explains, Rerun, replay};
 use concord_search::error::SearchError;
 use concord_search::fingerprint::Hashing;
 use concord_search::limits::{Limits, Observer};
@@ -144,7 +144,12 @@ impl Subject for ProofSubject {
         Ok(run_of(&proof, &report, started.elapsed().as_secs_f64()))
     }
 
-    fn rerun(&self, files: &[&Saved], limits: Option<&Limits>) -> Result<Vec<Rerun>, SearchError> {
+    fn rerun(
+        &self,
+        files: &[&Saved],
+        limits: Option<&Limits>,
+        _: Option<Explains>,
+    ) -> Result<Vec<Rerun>, SearchError> {
         let mut reruns = Vec::from_iter(files.iter().map(|saved| self.replay(saved)));
         if let Some(limits) = limits {
             recheck(files, &mut reruns, &mut |cases| self.seek(cases, limits))?;

@@ -251,9 +251,7 @@ pub(crate) fn random_walks_of_every_model_conform_as_logs(system: &System) {
     let seed = 1;
     println!("seed {seed}");
     for subject in (system.models)() {
-        let model = subject
-            .specification(None, Budget::Quick)
-            .expect("it can be stepped through");
+        let model = crate::specification(&*subject);
         for case in
             Cases::none(&model).and_walks(seed, common::sized(1, 4, 500), common::full(8, 30))
         {

@@ -28,6 +28,7 @@ use std::path::PathBuf;
 use concord::models::SYSTEMS;
 use concord_checker::engine::shape;
 use concord_checker::registry::{Budget, DECLARED, Listing, Subject, System};
+use concord_logs::conformance::{Specification, erased_specification};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Kind;
 use mimalloc::MiMalloc;
@@ -43,6 +44,12 @@ each_system::test_modules!(broadcast, catalog, causal, counter, pullsync, stats)
 fn system(name: &str) -> &'static System {
     let found = SYSTEMS.iter().find(|system| system.name == name);
     found.expect("the system is built in")
+}
+
+fn specification(subject: &dyn Subject) -> Specification {
+    let configured = subject.configured(None, Budget::Quick);
+    let (model, settings) = configured.expect("it can be stepped through");
+    erased_specification(model, subject.name(), None, settings)
 }
 
 fn models() -> impl Iterator<Item = Box<dyn Subject>> {

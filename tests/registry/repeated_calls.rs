@@ -23,9 +23,7 @@ pub(super) fn model(name: &str, calls: u64) -> Box<dyn Subject> {
 
 /// Returns the steps of some random walks, each long enough to make all calls.
 fn walks(model: &dyn Subject) -> Vec<Vec<Value>> {
-    let specification = model
-        .specification(None, Budget::Quick)
-        .expect("it is a cluster");
+    let specification = crate::specification(model);
     let cases = Cases::none(&specification).and_walks(SEED, 10, 200);
     cases.collect()
 }

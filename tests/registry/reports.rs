@@ -11,7 +11,7 @@ use concord_checker::registry::{Budget, Claimed, Property, Subject, System, Vari
 use concord_reports::Reports;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::Rerun;
+use concord_search::counterexample::rerun::{Explains, Rerun};
 use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Observer};
 use concord_search::model::Bounds;
@@ -88,8 +88,13 @@ impl Subject for Cached {
         self.0.claims(variant, budget)
     }
 
-    fn rerun(&self, files: &[&Saved], recheck: Option<&Limits>) -> Result<Vec<Rerun>, SearchError> {
-        self.0.rerun(files, recheck)
+    fn rerun(
+        &self,
+        files: &[&Saved],
+        recheck: Option<&Limits>,
+        explains: Option<Explains>,
+    ) -> Result<Vec<Rerun>, SearchError> {
+        self.0.rerun(files, recheck, explains)
     }
 
     fn explain(&self, found: &Counterexample) -> Option<Explanation> {

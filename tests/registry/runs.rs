@@ -40,7 +40,7 @@ pub(crate) fn check(subject: &dyn Subject, variant: Option<&str>, limits: &Limit
 
 /// Replays a counterexample without seeking other steps.
 pub(crate) fn replay(subject: &dyn Subject, found: &Counterexample) -> Rerun {
-    let reruns = subject.rerun(&[&found.clone().into()], None);
+    let reruns = subject.rerun(&[&found.clone().into()], None, None);
     reruns.expect("the model passes the audit").remove(0)
 }
 

@@ -23,9 +23,6 @@ mod symmetry;
 mod tests;
 pub(crate) mod vacuity;
 
-use concord_search::counterexample::explanation::Explanation;
-use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::{self, Rerun};
 use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Observer};
 use concord_search::model::Description;
@@ -54,17 +51,4 @@ pub fn search_unaudited(
     let mut findings = run::Search::new(job, limits, observer).run_on(model, backend)?;
     findings.conclude_omissions(model);
     Ok(findings.finish(model, job))
-}
-
-/// Replays a counterexample on a model. It may also be the prefix of a log that the model rejected.
-pub(crate) fn replay(
-    model: &Description<'_>,
-    recorded: &Counterexample,
-    explanation: Option<&Explanation>,
-) -> Rerun {
-    #[cfg(feature = "logs")]
-    let explains = Some(concord_logs::conformance::is_explained as _);
-    #[cfg(not(feature = "logs"))]
-    let explains = None;
-    rerun::replay(model, recorded, explanation, explains)
 }

@@ -2,11 +2,10 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use concord_logs::conformance::{Specification, erased_specification, logged_state};
 use concord_search::counterexample::earlier_releases::doubt;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::Rerun;
+use concord_search::counterexample::rerun::{Explains, Rerun};
 use concord_search::counterexample::walk::{explain_found, state_values};
 use concord_search::error::SearchError;
 use concord_search::invalid::in_model;
@@ -387,10 +386,12 @@ impl Subject for Named {
         Some(self.describe(variant, budget))
     }
 
-    fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {
-        let model = self.describe(variant, budget).model;
-        let settings = self.settings.clone();
-        Some(erased_specification(model, self.name, variant, settings))
+    fn configured(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+    ) -> Option<(Arc<dyn DynModel>, Settings)> {
+        Some((self.describe(variant, budget).model, self.settings.clone()))
     }
 
     fn search(
@@ -421,8 +422,13 @@ impl Subject for Named {
         self.answer(budget, &Backend::Memory, &walk).ok()
     }
 
-    fn rerun(&self, files: &[&Saved], limits: Option<&Limits>) -> Result<Vec<Rerun>, SearchError> {
-        let replays = files.iter().map(|saved| self.replay(saved));
+    fn rerun(
+        &self,
+        files: &[&Saved],
+        limits: Option<&Limits>,
+        explains: Option<Explains>,
+    ) -> Result<Vec<Rerun>, SearchError> {
+        let replays = files.iter().map(|saved| self.replay(saved, explains));
         let mut reruns = replays.collect::<Result<Vec<_>, _>>()?;
         if let Some(limits) = limits {
             recheck(files, &mut reruns, &mut |cases| self.seek(cases, limits))?;
@@ -454,7 +460,7 @@ impl Subject for Named {
 
     fn itf(&self, found: &Counterexample) -> Option<String> {
         let mut models = self.replaying(found);
-        let states = models.find_map(|model| state_values(&model, found, logged_state))?;
+        let states = models.find_map(|model| state_values(&model, found))?;
         Some(found.itf_of(states))
     }
 

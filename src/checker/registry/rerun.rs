@@ -2,7 +2,7 @@
 
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::format::{CORRECT, Counterexample};
-use concord_search::counterexample::rerun::{Rerun, RerunKind, RerunVerdict};
+use concord_search::counterexample::rerun::{Explains, Rerun, RerunKind, RerunVerdict, replay};
 use concord_search::counterexample::walk::explain_found;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
@@ -18,17 +18,26 @@ use crate::engine::plan::id_order::other_order;
 use crate::engine::run::Search;
 use crate::engine::simulation::recheck::{Rechecker, has_search_left};
 use crate::engine::simulation::{recording, sample};
-use crate::engine::{self, Case, Judgement};
+use crate::engine::{Case, Judgement};
 
 impl Named {
     /// Replays a counterexample under the first budget that confirms it, or else on which it fails in another way.
     /// Fails if the audit of its steps does.
-    pub(super) fn replay(&self, saved: &Saved) -> Result<Rerun, SearchError> {
+    pub(super) fn replay(
+        &self,
+        saved: &Saved,
+        explains: Option<Explains>,
+    ) -> Result<Rerun, SearchError> {
         let recorded = &saved.counterexample;
         let mut diagnosis = Diagnosis::default();
         let rerun = self.best_replay(recorded, &mut |model| {
             diagnosis.add(model);
-            engine::replay(&model.guarded(), recorded, saved.explanation.as_ref())
+            replay(
+                &model.guarded(),
+                recorded,
+                saved.explanation.as_ref(),
+                explains,
+            )
         });
         diagnosis.audit(&Limits::default())?;
         Ok(rerun)

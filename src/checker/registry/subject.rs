@@ -1,12 +1,13 @@
 //! The interface through which the command runs a model or a proof.
 
-use concord_logs::conformance::Specification;
+use std::sync::Arc;
+
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::Rerun;
+use concord_search::counterexample::rerun::{Explains, Rerun};
 use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Observer};
-use concord_search::model::{Bounds, Description, Property};
+use concord_search::model::{Bounds, Description, DynModel, Property, Settings};
 
 use super::{Budget, CheckOptions, Claimed, Reduction, Variant};
 use crate::engine::{Backend, OpenCheck, Run, Walks};
@@ -48,8 +49,12 @@ pub trait Subject: Send + Sync {
         None
     }
 
-    /// Returns the model as a specification for logs and test cases.
-    fn specification(&self, _variant: Option<&str>, _budget: Budget) -> Option<Specification> {
+    /// Returns the model with the settings that have configured it, from which logs and test cases are checked.
+    fn configured(
+        &self,
+        _variant: Option<&str>,
+        _budget: Budget,
+    ) -> Option<(Arc<dyn DynModel>, Settings)> {
         None
     }
 
@@ -88,10 +93,17 @@ pub trait Subject: Send + Sync {
     /// if a step cannot be taken, and to liveness and deadlocks, where any new action leads out of the saved cycle or
     /// terminal state. The counterexamples of one run share their search or their walks.
     ///
+    /// The saved prefix of a log that the model has refused is unusable without `explains`, which the add-on for logs has.
+    ///
     /// # Errors
     ///
     /// If the model cannot be checked, for example because its steps fail the audit.
-    fn rerun(&self, files: &[&Saved], recheck: Option<&Limits>) -> Result<Vec<Rerun>, SearchError>;
+    fn rerun(
+        &self,
+        files: &[&Saved],
+        recheck: Option<&Limits>,
+        explains: Option<Explains>,
+    ) -> Result<Vec<Rerun>, SearchError>;
 
     /// Returns the state changes and the diagram of a counterexample that was found on this model.
     fn explain(&self, found: &Counterexample) -> Option<Explanation>;

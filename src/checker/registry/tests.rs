@@ -192,7 +192,7 @@ fn check(variant: Option<&str>) -> crate::engine::Run {
 }
 
 fn replay(model: &Named, found: &Counterexample) -> RerunVerdict {
-    model.rerun(&[&found.clone().into()], None).unwrap()[0].verdict
+    model.rerun(&[&found.clone().into()], None, None).unwrap()[0].verdict
 }
 
 #[test]

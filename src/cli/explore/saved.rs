@@ -1,6 +1,7 @@
 //! Converts a manual walk to the file format of counterexamples.
 
 use concord_checker::registry::{Budget, Subject};
+use concord_logs::conformance::is_explained;
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::format::{CORRECT, Counterexample, SCHEMA};
 use concord_search::counterexample::rerun::RerunVerdict;
@@ -63,7 +64,10 @@ fn violation(
             cycle_start: violation.cycle_start,
             ..path.clone()
         });
-        let rerun = subject.rerun(&[&saved], None).ok()?.pop()?;
+        let rerun = subject
+            .rerun(&[&saved], None, Some(is_explained))
+            .ok()?
+            .pop()?;
         (rerun.verdict == RerunVerdict::Confirmed).then_some(saved.counterexample)
     })
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use concord_checker::registry::Subject;
+use concord_logs::conformance::is_explained;
 use concord_logs::conformance::records::read_document;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::run_name;
@@ -79,7 +80,9 @@ impl Loaded {
         hint: &str,
     ) -> Result<Rerun> {
         let _working = Working::on(subject.name());
-        let rerun = subject.rerun(&[&self.saved], None)?.remove(0);
+        let rerun = subject
+            .rerun(&[&self.saved], None, Some(is_explained))?
+            .remove(0);
         Ok(match (&rerun.kind, rerun.step) {
             (RerunKind::NotPossible { .. } | RerunKind::NotViolated, _)
             | (RerunKind::Unusable | RerunKind::ModelFails, None) => Rerun::unusable(visible(hint)),

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
+use concord_logs::conformance::is_explained;
 use concord_search::counterexample::abbreviations::Abbreviations;
 use concord_search::counterexample::rerun::{Rerun, RerunKind, RerunVerdict};
 use concord_search::limits::Limits;
@@ -210,7 +211,7 @@ impl RerunCommand {
                 ..Limits::default()
             });
             let (indices, saved): (Vec<_>, Vec<_>) = members.into_iter().unzip();
-            let reruns = subject.rerun(&saved, limits.as_ref())?;
+            let reruns = subject.rerun(&saved, limits.as_ref(), Some(is_explained))?;
             results.extend(indices.into_iter().zip(reruns));
         }
         for rerun in results.values_mut() {

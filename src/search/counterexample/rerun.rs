@@ -17,7 +17,7 @@ use crate::readable;
 pub const EXPLAINED: &str = "next_line_is_explained";
 
 /// A function that returns whether a saved log line is a possible step of the model from a state.
-pub(crate) type Explains = fn(&Description<'_>, &State, &Value) -> bool;
+pub type Explains = fn(&Description<'_>, &State, &Value) -> bool;
 
 /// Whether a saved counterexample still violates its property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -179,21 +179,24 @@ pub fn explain_found(model: &Description<'_>, found: &Counterexample) -> Option<
 }
 
 /// Converts each state of a counterexample to JSON. Returns `None` if the model no longer reaches the saved states.
-pub fn state_values(
-    model: &Description<'_>,
-    found: &Counterexample,
-    convert: fn(&Description<'_>, &State) -> Value,
-) -> Option<Vec<Value>> {
+pub fn state_values(model: &Description<'_>, found: &Counterexample) -> Option<Vec<Value>> {
     with_path(model, found, |matcher, path| {
-        let states = path
-            .states
-            .iter()
-            .map(|state| convert(matcher.model, state));
+        let states = path.states.iter().map(|it| state_value(matcher.model, it));
         matcher
             .first_difference(path)
             .is_none()
             .then(|| states.collect())
     })
+}
+
+/// Returns a state as logs spell it, with its sets and maps tagged if they are known.
+fn state_value(model: &Description<'_>, state: &State) -> Value {
+    let declared = model.model.declared().filter(|_| model.schema().is_strict);
+    match (declared, state.value()) {
+        (Some(declared), Some(value)) => declared.logged_state(value),
+        (Some(_), None) => readable::data(state),
+        (None, _) => readable::typed(&format!("{state:?}")),
+    }
 }
 
 /// Replays a counterexample and passes its path to `read`. Returns `None` if its steps cannot be taken.

@@ -83,7 +83,7 @@ fn rerun<M: Checkable>(model: &M, found: &Counterexample) -> Rerun {
 /// Replays a counterexample on a registered model, without seeking other steps.
 pub(crate) fn replay(model: &dyn Subject, found: &Counterexample) -> Rerun {
     model
-        .rerun(&[&found.clone().into()], None)
+        .rerun(&[&found.clone().into()], None, None)
         .unwrap()
         .remove(0)
 }

@@ -37,7 +37,6 @@ pub use coverage::{Coverage, Share};
 pub use log::{Log, LogError, Place};
 pub use mapping::{CounterOutput, Mapping};
 pub(crate) use mapping::{HistoryRules, OrderedKey, ScannedRange, Translation};
-pub use model::logged_state;
 pub use refusal::{Allowed, Refusal, is_explained};
 pub use validated::{Conformance, Validated, reached};
 

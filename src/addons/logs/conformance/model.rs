@@ -101,14 +101,6 @@ pub(super) fn view(model: &Description<'_>, state: &State) -> View {
     View::new(value, counters, move || format!("{state:?}"))
 }
 
-/// Returns the JSON value that log lines are compared with, with its sets and maps tagged if they are known.
-pub fn logged_state(model: &Description<'_>, state: &State) -> Value {
-    match vocabulary(model) {
-        Some(_) => view(model, state).value,
-        None => readable::typed(&format!("{state:?}")),
-    }
-}
-
 /// Returns the state after an action that the search has executed before.
 pub(super) fn retake(model: &Description<'_>, state: &State, action: &Action) -> State {
     model.line_successor(state, action).expect(DETERMINISTIC).0

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::format::Counterexample;
-use concord_search::counterexample::rerun::Rerun;
+use concord_search::counterexample::rerun::{self, Rerun};
 use concord_search::diagnostics::Diagnosis;
 use concord_search::limits::Limits;
 use concord_search::model::{Description, DynModel, Options, Settings};
@@ -79,7 +79,12 @@ fn replay(model: &Description<'_>, recorded: &Counterexample) -> Result<Rerun, S
     } else {
         model
     };
-    let rerun = crate::engine::replay(&model.guarded(), recorded, None);
+    // The counterexample may also be the prefix of a log that the model has refused.
+    #[cfg(feature = "logs")]
+    let explains = Some(concord_logs::conformance::is_explained as _);
+    #[cfg(not(feature = "logs"))]
+    let explains = None;
+    let rerun = rerun::replay(&model.guarded(), recorded, None, explains);
     Diagnosis::of([model])
         .audit(&Limits::default())
         .map_err(|error| error.to_string())?;
