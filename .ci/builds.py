@@ -29,6 +29,7 @@ MEASURED = [
     "cargo test -p concord-broadcast-loom plain",
     "cargo bench -p concord-counter-benches --bench counter --no-run",
     "cargo test --locked",
+    "cargo concord check counter",
     "cargo concord check",
 ]
 
@@ -46,6 +47,11 @@ def commands(readme: str) -> Iterator[str]:
 def build_arguments(command: str, aliases: dict[str, str]) -> list[str]:
     """Returns the arguments of a Cargo command that builds the same, and runs no program."""
     _, first, *rest = shlex.split(command)
+    if first == "concord":
+        # This is the build that the alias's launcher starts.
+        named = [f"--features={word}" for word in rest if word in SUBJECTS]
+        only = ["--no-default-features", *named] if named else []
+        return ["build", "--package=concord-models-command", *only]
     words = shlex.split(aliases.get(first, first)) + rest
     subcommand, *options = takewhile(lambda word: word != "--", words)
     if subcommand == "run":

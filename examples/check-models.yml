@@ -1,5 +1,5 @@
-# Checks your own models on every commit. Copy this file to .github/workflows/, and set PROGRAM to the binary whose `main`
-# calls `concord::command`. Depend on concord by its git URL, and commit Cargo.lock.
+# Checks your own models on every commit. Copy this file to .github/workflows/, and source-times.sh to .github/. Set PROGRAM to
+# the binary whose `main` calls `concord::command`. Depend on concord by its git URL, and commit Cargo.lock.
 name: Models
 
 on:
@@ -36,9 +36,12 @@ jobs:
         uses: actions/cache/restore@v6
         with:
           path: ${{ env.CACHED }}
-          key: models-${{ steps.rust.outputs.version }}-${{ hashFiles('**/Cargo.lock') }}
+          key: models-${{ steps.rust.outputs.version }}-${{ github.sha }}
           restore-keys: models-${{ steps.rust.outputs.version }}-
-      - run: cargo build --locked --release --bin "$PROGRAM"
+      - run: |
+          bash .github/source-times.sh restore
+          cargo build --locked --release --bin "$PROGRAM"
+          bash .github/source-times.sh save
       # Saved before the check, so that a violation or a timeout does not discard the build. All shards build the same files.
       - if: ${{ steps.cache.outputs.cache-hit != 'true' && strategy.job-index == 0 }}
         uses: actions/cache/save@v6

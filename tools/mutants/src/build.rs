@@ -122,9 +122,10 @@ pub(crate) struct Models {
     pub(crate) plain: PathBuf,
 }
 
-/// Builds the commands that check models, from sources in which the `changed` files test this number of switches.
+/// Builds the commands that check the models of `checked`, from sources in which the `changed` files test this number of switches.
 pub(crate) fn models(
     folders: &Folders,
+    checked: &BTreeSet<&str>,
     mut changed: BTreeMap<PathBuf, String>,
     switches: usize,
 ) -> Result<Models> {
@@ -138,8 +139,21 @@ pub(crate) fn models(
     }
     changed.extend([switch_module(switches)]);
     copy::copy(&folders.root, &folders.copy(), &changed)?;
-    let packages = ["-p", "concord-models-command", "-p", "concord-plain-models"];
-    let (has_built, lines) = cargo(folders, "fast-build", &[&["build"], &packages[..]].concat())?;
+    let features = Vec::from_iter(
+        checked
+            .iter()
+            .map(|it| format!("concord-models-command/{it}")),
+    );
+    let mut arguments = vec![
+        "build",
+        "-p",
+        "concord-models-command",
+        "-p",
+        "concord-plain-models",
+    ];
+    arguments.push("--no-default-features");
+    arguments.extend(features.iter().flat_map(|feature| ["--features", feature]));
+    let (has_built, lines) = cargo(folders, "fast-build", &arguments)?;
     if !has_built {
         bail!("the build failed\n{}", rendered(&errors(&lines)));
     }

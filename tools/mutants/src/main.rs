@@ -70,6 +70,10 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["proofs", "path", "count", "seed", "coverage", "format"])]
     bugs: bool,
 
+    /// With --bugs, leave out the harmless patches, each of which needs all models of its system.
+    #[arg(long, requires = "bugs")]
+    no_harmless: bool,
+
     /// Number of mutants per core, or in all with --proofs.
     #[arg(long, default_value_t = 40)]
     count: usize,
@@ -139,7 +143,10 @@ fn run(arguments: &Arguments) -> Result<bool> {
         .jobs
         .map_or_else(thread::available_parallelism, Ok)?;
     if arguments.bugs {
-        let bugs = Bugs::select(&folders, &arguments.system, &arguments.only)?;
+        let mut bugs = Bugs::select(&folders, &arguments.system, &arguments.only)?;
+        if arguments.no_harmless {
+            bugs.leave_out_harmless();
+        }
         if !arguments.list {
             return bugs.check(jobs);
         }

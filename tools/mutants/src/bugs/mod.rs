@@ -5,7 +5,7 @@
 mod edits;
 mod patch;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -59,6 +59,11 @@ impl<'a> Bugs<'a> {
         })
     }
 
+    pub(crate) fn leave_out_harmless(&mut self) {
+        self.selected
+            .retain(|number| !self.patches[*number].is_harmless());
+    }
+
     pub(crate) fn list(&self) {
         for &number in &self.selected {
             let patch = &self.patches[number];
@@ -69,9 +74,10 @@ impl<'a> Bugs<'a> {
     /// Checks each selected patch, and returns whether all have the results that their headers state.
     pub(crate) fn check(&self, jobs: NonZeroUsize) -> Result<bool> {
         let sources = patched_sources(&self.folders.root, &self.patches)?;
+        let systems = BTreeSet::from_iter(self.patches.iter().map(|patch| patch.system));
         let checker = Checker {
             folders: self.folders,
-            programs: build::models(self.folders, sources, self.patches.len())?,
+            programs: build::models(self.folders, &systems, sources, self.patches.len())?,
         };
         checker.require_pass_without_patches(
             self.selected.iter().map(|number| &self.patches[*number]),
