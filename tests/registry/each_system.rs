@@ -20,10 +20,7 @@ pub(crate) use crate::second_opinion::stateright_finds_the_same_states_and_verdi
 /// that is not listed as dead code.
 macro_rules! test_modules {
     ($($system:ident),+) => {
-        #[test]
-        fn every_system_has_its_tests() {
-            assert_eq!([$(stringify!($system)),+].len(), concord::models::SYSTEMS.len());
-        }
+        const _: () = assert!([$(stringify!($system)),+].len() == concord::models::SYSTEMS.len());
         $(mod $system {
             crate::each_system::test_modules! {
                 $system:
@@ -34,7 +31,6 @@ macro_rules! test_modules {
                 counterexamples_are_confirmed,
                 counterexamples_survive_a_round_trip_through_json,
                 counterexamples_are_harmless_on_the_correct_model,
-                counterexamples_match_snapshots,
                 stateright_finds_the_same_states_and_verdicts,
                 results_are_independent_of_thread_count,
                 disk_search_matches_in_memory_search,
@@ -155,30 +151,6 @@ pub(crate) fn counterexamples_are_harmless_on_the_correct_model(system: &System)
                 Err(why) => assert!(why.contains("is not possible"), "{name}: {why}"),
             }
         }
-    }
-}
-
-pub(crate) fn counterexamples_match_snapshots(system: &System) {
-    let wanted = counterexamples(system).filter(|(checked, found)| {
-        let mut faults = checked.subject.faults().iter();
-        let fault = faults.find(|fault| Some(fault.name) == checked.variant);
-        fault.is_some_and(|fault| fault.violates.contains(&found.property.as_str()))
-    });
-    for (_, found) in wanted {
-        let steps: Vec<String> = found
-            .steps
-            .iter()
-            .enumerate()
-            .map(|(at, step)| match found.cycle_start {
-                Some(start) if start == at => format!("{:2}. [for ever] {}", at + 1, step.text),
-                _ => format!("{:2}. {}", at + 1, step.text),
-            })
-            .collect();
-        let name = found.file_name();
-        let name = name.trim_end_matches(".json");
-        insta::with_settings!({ snapshot_path => "snapshots/counterexamples", prepend_module_to_snapshot => false, omit_expression => true }, {
-            insta::assert_snapshot!(name, steps.join("\n"));
-        });
     }
 }
 

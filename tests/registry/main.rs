@@ -19,6 +19,7 @@ mod requirements;
 mod runs;
 mod scale;
 mod second_opinion;
+mod stories;
 mod walks;
 
 use std::collections::{BTreeMap, BTreeSet};
