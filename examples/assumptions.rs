@@ -177,6 +177,6 @@ fn main() {
 
 #[test]
 #[ignore = "long"]
-fn stored_report_is_current() {
+fn stored_report_is_current_at_full_size() {
     assert_eq!(page(), include_str!("../reports/assumptions.md"));
 }

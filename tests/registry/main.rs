@@ -307,7 +307,7 @@ fn every_defect_of_the_specs_is_accounted_for() {
 /// Detects any change of a model's semantics: its steps, their order or their successors.
 #[test]
 #[ignore = "long"]
-fn graphs_match_snapshot() {
+fn graphs_match_snapshot_at_full_size() {
     let shapes: BTreeMap<&str, String> = models()
         .map(|subject| {
             let model = subject.state_space(None, Budget::Quick);

@@ -122,14 +122,14 @@ fn assert_succeeds(arguments: &[&str]) {
 
 #[test]
 #[ignore = "long"]
-fn check_passes_all_built_in_models() {
+fn check_passes_all_built_in_models_at_full_size() {
     assert_succeeds(&["check"]);
 }
 
 /// With `INSTA_UPDATE=always`, this test writes the reports, as others write their snapshots.
 #[test]
 #[ignore = "long"]
-fn stored_reports_are_up_to_date() -> anyhow::Result<()> {
+fn stored_reports_are_up_to_date_at_full_size() -> anyhow::Result<()> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("reports");
     let reports = Reports::new(SYSTEMS, |subject, variant| {
         outcome(subject, variant, &limits(2))

@@ -105,7 +105,7 @@ fn walks_name_an_added_liveness_property_as_unchecked() {
 
 #[test]
 #[ignore = "long"]
-fn findings_name_the_methods_that_checked_each_property() {
+fn findings_name_the_methods_that_checked_each_property_at_full_size() {
     let open = || Nodes::<Announcer>::cloned(Scenario::without_faults()).check();
     let searched = open()
         .always("added", |_, _| true)

@@ -148,7 +148,7 @@ fn broadcaster_loses_only_the_messages_that_it_drops() {
 /// A user's first true invariant must get its verdict without a change of bounds.
 #[test]
 #[ignore = "long"]
-fn every_search_finishes_with_all_its_faults() {
+fn every_search_finishes_with_all_its_faults_at_full_size() {
     for [model, _] in [
         invariants::counter().always("true", |_| true).models(),
         invariants::causal().always("true", |_| true).models(),
