@@ -29,8 +29,11 @@ fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     for entry in fs::read_dir(folder).expect("the folder exists") {
         let path = entry.expect("it can be read").path();
         if path.is_dir() {
-            // The starters are templates, mostly in other languages.
-            if !path.ends_with("starters") {
+            // The starters are templates, the bugs are patches, and the items of proofs stand in for those of a core.
+            if !["starters", "bugs", "proofs"]
+                .iter()
+                .any(|it| path.ends_with(it))
+            {
                 found.extend(sources(&path));
             }
         } else if path.extension().is_some_and(|extension| extension == "rs") {

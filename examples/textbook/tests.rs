@@ -29,14 +29,14 @@ fn every_variant_is_violated() {
 
 fn state_based_holds<T: StateBased<Op: Eq + Hash + Debug> + Eq + Hash + Debug>() -> bool {
     Convergence::new(state_replica::<T>)
-        .operations(fuzzer::soak(2, 3))
+        .operations(fuzzer::sized(2, 3))
         .run()
         .holds()
 }
 
 fn op_based_holds<T: OpBased<Op: Eq + Hash + Debug> + Eq + Hash + Debug>() -> bool {
     Convergence::new(op_replica::<T>)
-        .operations(fuzzer::soak(2, 3))
+        .operations(fuzzer::sized(2, 3))
         .run()
         .holds()
 }

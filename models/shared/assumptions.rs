@@ -3,6 +3,7 @@
 use concord_checker::cluster::{Cluster, Protocol, State};
 use concord_search::model::Assumption;
 
+/// Returns the assumption that every cut link heals.
 pub fn no_cut_link<P: Protocol>() -> Assumption<Cluster<P>> {
     let holds = |cluster: &Cluster<P>, state: &State<P>| {
         let nodes = || 0..state.hosts.len();
@@ -11,6 +12,7 @@ pub fn no_cut_link<P: Protocol>() -> Assumption<Cluster<P>> {
     Assumption::always("no link stays cut", holds).broken_by(&["one_way_links"])
 }
 
+/// Returns the assumption that every stopped node restarts.
 pub fn no_death<P: Protocol>() -> Assumption<Cluster<P>> {
     Assumption::always("every stopped node restarts", all_live).broken_by(&["deaths"])
 }

@@ -114,6 +114,7 @@ pub struct Comparisons {
 }
 
 impl Comparisons {
+    /// Returns the bound that `--no-comparisons` sets, with its name.
     pub fn bound(&mut self) -> (&'static str, Bound<'_>) {
         let set = |to| {
             self.are_ignored = to > 0;

@@ -37,6 +37,7 @@ macro_rules! compare {
 }
 pub use compare;
 
+/// Describes two values that should be equal.
 #[cold]
 pub fn mismatch(subject: &str, actual: &dyn Debug, expected: &dyn Debug) -> String {
     format!("got {actual:?}, expected {expected:?}\n{subject}")

@@ -18,6 +18,7 @@ impl Rounds {
         Self::at_most(MAX_ROUNDS, subject)
     }
 
+    /// Allows `max` rounds of the loop that `subject` names.
     pub fn at_most(max: usize, subject: &'static str) -> Self {
         Rounds {
             subject,

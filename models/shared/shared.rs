@@ -17,6 +17,7 @@ struct Hashed<T> {
 }
 
 impl<T> Shared<T> {
+    /// Wraps a value, which clones then share.
     pub fn new(value: T) -> Self {
         Shared(Arc::new(Hashed {
             value,

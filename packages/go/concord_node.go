@@ -573,11 +573,16 @@ func (n *Node[D, V]) runHandler(handler func() error) error {
 	}
 	// A step that has failed, or has lacked a choice, may have left work that it had no chance to end.
 	goroutines, timers := runtime.NumGoroutine(), n.realTimers.pending
-	if err := n.realTimers.record(handler); err != nil {
+	err := n.realTimers.record(func() error {
+		err := handler()
+		// This precedes the update of the profile, during which a goroutine could do its work and end.
+		if err == nil && runtime.NumGoroutine() > goroutines && !n.goroutinesEnd(goroutines) {
+			refuseWork("a goroutine is still running after its step", "wait for it there")
+		}
 		return err
-	}
-	if runtime.NumGoroutine() > goroutines && !n.goroutinesEnd(goroutines) {
-		refuseWork("a goroutine is still running after its step", "wait for it there")
+	})
+	if err != nil {
+		return err
 	}
 	if n.realTimers.pending > timers {
 		refuseWork("a timer of time.AfterFunc is still set or stored after its step", "stop and drop it there")

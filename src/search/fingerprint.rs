@@ -303,7 +303,7 @@ mod tests {
     /// random numbers do.
     fn assert_birthday_bound<S: Hash>(state: impl Fn(usize) -> S) {
         let expected = (STATES * STATES / 2) as f64 / f64::from(1 << 26);
-        for seed in 0..fuzzer::soak(1, 2) {
+        for seed in 0..fuzzer::sized(1, 2) {
             let hashing = Hashing {
                 seed,
                 is_wide: true,

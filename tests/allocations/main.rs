@@ -8,7 +8,7 @@ mod restarts;
 
 /// Asserts that `call` does not allocate after one warm-up call.
 fn allocates_nothing(what: &str, mut call: impl FnMut()) {
-    let calls = common::full(20, 1_000);
+    let calls = common::sized(20, 1_000);
     call();
     let allocated = allocation_counter::measure(|| (0..calls).for_each(|_| call()));
     assert_eq!(allocated.count_total, 0, "{what}: {allocated:?}");

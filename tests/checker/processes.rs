@@ -174,7 +174,7 @@ fn results(checked: &Checked<Program>) -> String {
 #[test]
 fn memoized_search_matches_unmemoized_search() {
     let mut verdicts = Vec::new();
-    for seed in 0..sized(10, 60, 3_000) {
+    for seed in 0..sized(10, 60) {
         println!("seed {seed}");
         let (expected, memoized) = (check(program(seed)).run(), check(program(seed)).memoize());
         let actual = match seed % 6 {

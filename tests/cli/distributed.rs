@@ -55,9 +55,9 @@ fn ended(children: Vec<Child>) -> Vec<Ran> {
 #[test]
 #[ignore = "long"]
 fn every_process_prints_the_single_process_report() {
-    let name = common::soak("counter/relay", "counter/publication");
+    let name = common::sized("counter/relay", "counter/publication");
     let alone = concord(&["check", name, "--format", "json"], b"");
-    for count in common::soak(vec![2], vec![2, 4]) {
+    for count in common::sized(vec![2], vec![2, 4]) {
         let folder = tempfile::tempdir().unwrap();
         for ran in ended(start(folder.path(), count, &format!("check {name}"))) {
             assert_eq!((ran.code, ran.runs()), (0, alone.runs()));

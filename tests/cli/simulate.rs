@@ -49,7 +49,7 @@ fn violation_is_shrunk_to_minimal_length() {
 fn walks_depend_on_the_seed_but_not_on_thread_count() {
     let command = format!(
         "simulate big --walks {} --format json",
-        common::full(50, 500)
+        common::sized(50, 500)
     );
     let runs = |options| toys(&format!("{command} {options}")).runs();
     assert_eq!(runs("--threads 1"), runs("--threads 3"));

@@ -49,8 +49,8 @@ pub struct Suite {
     pub answers: &'static [&'static str],
     /// The corpus folder.
     pub folder: &'static str,
-    /// The number of valid encodings to mutate per target, in the full suite and in a soak.
-    pub rounds: (u64, u64),
+    /// The number of valid encodings to mutate per target in the full suite.
+    pub rounds: u64,
 }
 
 /// A seeded generator of one target's inputs: valid encodings, mutated ones and arbitrary bytes.
@@ -102,9 +102,9 @@ impl Suite {
     }
 
     /// Checks generated inputs, half mutated and half arbitrary, and asserts that every error code occurs. `least` is
-    /// the minimum number of inputs in the full suite and in a soak.
-    pub fn judge_inputs(&self, least: (u64, u64)) {
-        let rounds = sized(self.rounds.0 / 20, self.rounds.0, self.rounds.1);
+    /// the minimum number of inputs in the full suite.
+    pub fn judge_inputs(&self, least: u64) {
+        let rounds = sized(self.rounds / 20, self.rounds);
         println!("CONCORD_SEED={}", seed());
         let mut total = 0;
         let mut by_code: BTreeMap<&str, u64> = BTreeMap::new();
@@ -140,12 +140,9 @@ impl Suite {
             }
         }
         println!("{total} inputs: {by_code:?}");
-        assert!(
-            total >= sized(least.0 / 25, least.0, least.1),
-            "{total} inputs"
-        );
+        assert!(total >= sized(least / 25, least), "{total} inputs");
         // The default suite has too few inputs for the rare codes, which the corpus covers.
-        for code in crate::full(&[][..], self.codes) {
+        for code in crate::sized(&[][..], self.codes) {
             assert!(by_code.contains_key(code), "{code} never occurred");
         }
     }

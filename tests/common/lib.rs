@@ -20,13 +20,13 @@ use quickcheck::{Arbitrary, Gen, QuickCheck};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use fuzzer::{full, seed, sized, soak};
+pub use fuzzer::{seed, sized};
 
 /// Returns a proptest configuration with `count` cases from [`seed`] in the full suite. The default suite has a tenth
-/// of them, and a soak a hundred times as many.
+/// of them.
 pub fn cases(count: u32) -> Config {
     Config {
-        cases: sized(count.div_ceil(10), count, 100 * count),
+        cases: sized(count.div_ceil(10), count),
         failure_persistence: Some(Box::new(FileFailurePersistence::WithSource("regressions"))),
         rng_seed: RngSeed::Fixed(seed()),
         ..Config::default()

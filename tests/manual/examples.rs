@@ -93,7 +93,7 @@ fn run(page: Page) {
             }
             "rust" | "rust,no_run" => {
                 let is_included =
-                    programs.contains(&format!("include_str!(\"../../{}\")", page.name));
+                    programs.contains(&format!("include_str!(\"../../../{}\")", page.name));
                 assert!(is_included, "{place}: {PROGRAMS} does not include the page");
             }
             language => panic!("{place}: nothing runs {language:?}, and no mark says why"),

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
 
+use serde_json::Value;
+
 use crate::page::{Page, root};
 use crate::session::Session;
 
@@ -152,38 +154,22 @@ fn every_flag_of_every_subcommand_has_a_help_text() {
     assert!(seen > 200, "{seen} flags");
 }
 
-/// Returns the folders that a member of the workspace stands for.
-fn packages_of(member: &str) -> Vec<String> {
-    let Some(parent) = member.strip_suffix("/*") else {
-        return vec![member.to_owned()];
-    };
-    let entries = fs::read_dir(root().join(parent)).expect("the folder exists");
-    let entries = entries.map(|entry| entry.expect("it is readable"));
-    let folders = entries.filter(|entry| entry.path().is_dir());
-    let names = folders.map(|entry| format!("{parent}/{}", entry.file_name().display()));
-    names.collect()
-}
-
 #[test]
 fn every_dependency_is_documented() {
-    let mut used = BTreeSet::new();
-    let workspace: toml::Table = Page::read("Cargo.toml").text.parse().expect("it is TOML");
-    let members = workspace["workspace"]["members"]
-        .as_array()
-        .expect("a list");
-    let members = members.iter().filter_map(toml::Value::as_str);
-    for package in members.flat_map(packages_of).chain([".".to_owned()]) {
-        let manifest = Page::read(&format!("{package}/Cargo.toml")).text;
-        let mut is_listed = false;
-        for line in manifest.lines() {
-            if line.starts_with('[') {
-                is_listed = line.ends_with("dependencies]");
-            } else if is_listed && let Some((name, _)) = line.split_once(['.', ' ']) {
-                used.insert(name.to_owned());
-            }
-        }
-    }
-    used.retain(|name| !name.starts_with("concord") && name != "#");
+    let mut cargo = Command::new(env!("CARGO"));
+    let cargo = cargo.args(["metadata", "--no-deps", "--format-version=1"]);
+    let output = cargo.current_dir(root()).output().expect("Cargo starts");
+    let workspace: Value = serde_json::from_slice(&output.stdout).expect("it is JSON");
+    let packages = workspace["packages"].as_array().expect("a list");
+    let dependencies = packages
+        .iter()
+        .filter_map(|it| it["dependencies"].as_array());
+    let names = dependencies.flatten().filter_map(|it| it["name"].as_str());
+    let used = BTreeSet::from_iter(
+        names
+            .filter(|it| !it.starts_with("concord"))
+            .map(str::to_owned),
+    );
 
     let prose = Page::read("docs/internals/dependencies.md").prose();
     let (_, tables) = prose.split_once("\n## What ships\n").expect("the heading");

@@ -30,17 +30,16 @@ fn at_most(states: usize) -> Limits {
     }
 }
 
-/// Raises every numeric bound of every model by one, and in a soak also lowers it.
+/// Raises every numeric bound of every model by one, and lowers it by one.
 ///
-/// The presets of a world have the same bounds, so only a soak takes all of them.
+/// The presets of a world have the same bounds, so it takes only every sixth.
 fn sweep() -> &'static [Change] {
     static SWEEP: OnceLock<Vec<Change>> = OnceLock::new();
     SWEEP.get_or_init(|| {
         let mut places = Vec::new();
         for system in SYSTEMS {
-            let step = common::soak(6, 1);
             for (index, model) in (system.models)().iter().enumerate() {
-                if !is_preset(&**model) || index % step == 0 {
+                if !is_preset(&**model) || index % 6 == 0 {
                     places.push((system.models, index));
                 }
             }
@@ -55,8 +54,8 @@ fn sweep() -> &'static [Change] {
 }
 
 fn changes_of(new: &dyn Fn() -> Box<dyn Subject>) -> Vec<Change> {
-    let default = check(&*new(), None, &at_most(common::soak(3_300, 300_000)));
-    let mut max_states = common::soak(700, 40_000);
+    let default = check(&*new(), None, &at_most(3_300));
+    let mut max_states = 700;
     if default.complete {
         // A search in which the bound has no effect must complete.
         max_states = max_states.max(default.states + 1);
@@ -66,7 +65,7 @@ fn changes_of(new: &dyn Fn() -> Box<dyn Subject>) -> Vec<Change> {
         let Some(value) = value.as_u64() else {
             continue;
         };
-        let lower = common::soak(None, value.checked_sub(1));
+        let lower = value.checked_sub(1);
         for to in [value + 1].into_iter().chain(lower) {
             let mut model = new();
             if model.set_bound(name, to).is_err() {
@@ -106,7 +105,7 @@ fn broken_assumption(model: &dyn Subject, found: &Counterexample) -> Option<Stri
 
 #[test]
 #[ignore = "long"]
-fn every_violation_opens_with_the_assumption_that_the_bound_breaks() {
+fn every_violation_opens_with_the_assumption_that_the_bound_breaks_at_full_size() {
     let mut violations = 0;
     let mut unexplained = Vec::new();
     for change in sweep() {
@@ -126,7 +125,7 @@ fn every_violation_opens_with_the_assumption_that_the_bound_breaks() {
 
 #[test]
 #[ignore = "long"]
-fn a_fault_is_named_exactly_if_it_never_fires() {
+fn a_fault_is_named_exactly_if_it_never_fires_at_full_size() {
     let mut idle = 0;
     for change in sweep() {
         // `upserts` sizes a workload that is empty at level 1.

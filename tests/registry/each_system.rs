@@ -87,7 +87,7 @@ pub(crate) fn correct_models_do_not_deadlock(system: &System) {
         subject
             .set_options(&options)
             .expect("every model has this property");
-        let walks = Walks::new(seed, common::sized(1, 10, 10_000), common::full(30, 100));
+        let walks = Walks::new(seed, common::sized(1, 10), common::sized(30, 100));
         let walked = subject.simulate(None, Budget::Quick, walks, &limits(1), &());
         let found = walked.expect("it can be walked").counterexamples;
         assert_eq!(found, [], "{}, seed {seed}", subject.name());
@@ -160,7 +160,7 @@ pub(crate) fn results_are_independent_of_thread_count(system: &System) {
         variant,
         outcome,
         ..
-    } in samples(system, common::full(2_000, 10_000))
+    } in samples(system, common::sized(2_000, 10_000))
     {
         let alone = check(&**subject, *variant, &limits(1));
         assert_eq!(fixed(&alone), fixed(outcome));
@@ -224,9 +224,7 @@ pub(crate) fn random_walks_of_every_model_conform_as_logs(system: &System) {
     println!("seed {seed}");
     for subject in (system.models)() {
         let model = crate::specification(&*subject);
-        for case in
-            Cases::none(&model).and_walks(seed, common::sized(1, 4, 500), common::full(8, 30))
-        {
+        for case in Cases::none(&model).and_walks(seed, common::sized(1, 4), common::sized(8, 30)) {
             let lines: String = case.iter().map(|line| line.to_string() + "\n").collect();
             let log = Log::default().text(subject.name(), lines);
             model

@@ -103,7 +103,7 @@ fn counterexamples_can_be_explained() {
     assert!(without_cause.is_empty(), "no cause: {without_cause:#?}");
     // Nearly every step changes something that is shown.
     assert!(
-        silent * common::full(25, 50) < steps,
+        silent * common::sized(25, 50) < steps,
         "{silent} of {steps} steps"
     );
 }

@@ -65,7 +65,7 @@ fn properties_hold_with_added_calls() {
         ("causal/writers", 12),
         ("stats/shipped", 9),
     ] {
-        let walks = Walks::new(SEED, common::sized(1, 10, 1_000), common::full(60, 300));
+        let walks = Walks::new(SEED, common::sized(1, 10), common::sized(60, 300));
         let walked =
             model(name, calls).simulate(None, Budget::Quick, walks, &Limits::default(), &());
         assert_eq!(walked.unwrap().counterexamples, [], "{name}");

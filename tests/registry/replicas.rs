@@ -24,7 +24,7 @@ fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
 #[test]
 fn networks_and_walks_take_two_to_five_nodes() {
     let limits = Limits {
-        max_states: Some(common::full(100, 5_000)),
+        max_states: Some(common::sized(100, 5_000)),
         ..limits(1)
     };
     let seed = common::seed();
@@ -37,7 +37,7 @@ fn networks_and_walks_take_two_to_five_nodes() {
             assert_eq!(outcome.bounds["replicas"], replicas);
             assert_eq!(outcome.counterexamples, [], "{system} {replicas}");
 
-            let walks = Walks::mixed(seed, common::full(1, 5));
+            let walks = Walks::mixed(seed, common::sized(1, 5));
             let walked = model(&format!("{system}/walks"), &bounds).simulate(
                 None,
                 Budget::Quick,

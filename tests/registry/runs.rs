@@ -17,7 +17,7 @@ use crate::parallel;
 /// such model.
 const MAX_SMALL_STATES: u64 = 3_000;
 /// That maximum for the variant `unfair`.
-const MAX_UNFAIR_STATES: u64 = 2_500;
+const MAX_UNFAIR_STATES: u64 = 4_000;
 /// The models that only the full suite searches. They have few states, but their steps are slow without optimization.
 const SLOW_MODELS: &[&str] = &[
     "pullsync/batches",
@@ -87,7 +87,7 @@ fn reported_steps(model: &str, variant: &str) -> Option<u64> {
 /// out a bug whose search needs the whole graph of a large model.
 fn variants(subject: &dyn Subject, max_states: u64) -> Vec<Option<&'static str>> {
     let mut seeded = subject.faults().iter();
-    if common::full(false, true) {
+    if common::sized(false, true) {
         return [None]
             .into_iter()
             .chain(seeded.map(|variant| Some(variant.name)))
@@ -185,8 +185,8 @@ pub(crate) fn counterexamples(
     })
 }
 
-/// Returns the runs that tests repeat with other searches: one for the system by default, one for each model in the
-/// full suite, and all runs in a soak.
+/// Returns the runs that tests repeat with other searches: one for the system by default, and one for each model in
+/// the full suite.
 ///
 /// The searches are shared by all models, so a second variant of a model, or a second preset of a world, reaches no
 /// further code. The chosen run is the largest with at most `max_states` states or, if there is none, the smallest.
@@ -195,7 +195,7 @@ pub(crate) fn samples(system: &System, max_states: usize) -> Vec<&'static Checke
     let groups = checked(system).chunk_by(|one, other| {
         let is_same_model = one.subject.name() == other.subject.name();
         let is_same_world = is_preset(&*one.subject) && is_preset(&*other.subject);
-        common::sized(true, is_same_model || is_same_world, false)
+        common::sized(true, is_same_model || is_same_world)
     });
     let samples = groups.filter_map(|runs| {
         let small = runs.iter().filter(|run| states(run) <= max_states);

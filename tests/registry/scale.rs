@@ -28,7 +28,7 @@ fn converges(core: Core, scenario: Scenario) -> bool {
 #[test]
 fn correct_cores_converge() {
     for core in Core::ALL {
-        for (seed, replicas) in (1..).zip([7, 2, 3, 20, 50]).take(common::full(3, 5)) {
+        for (seed, replicas) in (1..).zip([7, 2, 3, 20, 50]).take(common::sized(3, 5)) {
             let scenario = Scenario {
                 replicas,
                 seed,
@@ -88,7 +88,7 @@ const ENTRY_BYTES: u64 = "/STATS/incr/LIKES/t1/0/".len() as u64 + 32 + 8 + 8;
 fn node_cores_converge_despite_lost_disks() {
     for core in [Core::Counter, Core::Causal] {
         let mut disks_lost = 0;
-        for (seed, replicas) in (1..).zip([20, 2, 3, 7, 30]).take(common::full(3, 5)) {
+        for (seed, replicas) in (1..).zip([20, 2, 3, 7, 30]).take(common::sized(3, 5)) {
             let scenario = Scenario {
                 replicas,
                 seed,

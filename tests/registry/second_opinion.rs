@@ -7,7 +7,7 @@ use concord_search::model::baseline::Traversal;
 
 use crate::runs::{Checked, check, correct, limits};
 
-/// The bounds that keep stateright's searches of large models short. The soak uses the default bounds instead.
+/// The bounds that keep stateright's searches of large models short.
 const SMALLER_BOUNDS: &[(&str, &str, u64)] = &[
     ("catalog/saves", "crashes", 0),
     ("causal/framed", "calls", 1),
@@ -23,7 +23,7 @@ const SMALLER_BOUNDS: &[(&str, &str, u64)] = &[
 pub(crate) fn stateright_finds_the_same_states_and_verdicts(system: &System) {
     let mut searches = Vec::from_iter(correct(system));
     searches.sort_by_key(|checked| checked.outcome.states);
-    let count = common::full(1, (system.models)().len());
+    let count = common::sized(1, (system.models)().len());
     for Checked {
         subject, outcome, ..
     } in &searches[..count]
@@ -37,8 +37,7 @@ pub(crate) fn stateright_finds_the_same_states_and_verdicts(system: &System) {
 
 /// Returns a model at its smaller bounds, if it has any.
 fn smaller(system: &System, name: &str) -> Option<Box<dyn Subject>> {
-    let listed = common::sized(SMALLER_BOUNDS, SMALLER_BOUNDS, &[]);
-    let bounds = Vec::from_iter(listed.iter().filter(|(model, ..)| *model == name));
+    let bounds = Vec::from_iter(SMALLER_BOUNDS.iter().filter(|(model, ..)| *model == name));
     if bounds.is_empty() {
         return None;
     }

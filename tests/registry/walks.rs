@@ -14,7 +14,7 @@ fn walks_settle_without_a_violation_on_any_number_of_threads() {
     println!("seed {seed}");
     for model in SYSTEMS.iter().filter_map(walks) {
         let [one, two] = [1, 2].map(|threads| {
-            let walks = Walks::mixed(seed, common::sized(2, 20, 5_000));
+            let walks = Walks::mixed(seed, common::sized(2, 20));
             model
                 .simulate(None, Budget::Quick, walks, &limits(threads), &())
                 .expect("it can be walked")

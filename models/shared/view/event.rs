@@ -103,6 +103,7 @@ pub struct Events {
 }
 
 impl Events {
+    /// Records an event at a node.
     pub fn at(&mut self, node: usize, event: Event) {
         self.occurred.push((event, Some(node)));
     }

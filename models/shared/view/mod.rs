@@ -64,6 +64,7 @@ pub struct Tally {
 }
 
 impl Tally {
+    /// Counts the answer to a call.
     pub fn answer(&mut self, is_acknowledged: bool) {
         if is_acknowledged {
             self.acknowledged += 1;
@@ -88,6 +89,7 @@ pub struct Message {
 }
 
 impl Message {
+    /// Creates a message. Only models need this.
     #[doc(hidden)]
     pub fn new(from: usize, to: usize, kind: &'static str, items: usize) -> Self {
         Message {
@@ -290,14 +292,17 @@ impl<R: Reading> Reader<'_, R> {
         self.0.name = Some(name);
     }
 
+    /// Records the answers and the messages of a node so far.
     pub fn set_tally(&mut self, index: usize, tally: Tally) {
         self.0.nodes[index].tally = tally;
     }
 
+    /// Records the number of records that a node holds.
     pub fn set_size(&mut self, index: usize, size: usize) {
         self.0.nodes[index].size = size;
     }
 
+    /// Records a message in flight.
     pub fn add_message(&mut self, message: Message) {
         self.0.in_flight.push(message);
     }

@@ -146,6 +146,7 @@ impl Setup {
         }
     }
 
+    /// Returns whom this world serves, which decides the calls and values that it offers.
     pub fn audience(&self) -> Audience {
         let mut sizes = self.sizes.iter();
         let has_extremes = sizes.any(|(size, value)| size.name == EXTREMES && *value > 0);
@@ -183,6 +184,7 @@ pub fn within(value: u64, range: RangeInclusive<u64>) -> Result<u64, String> {
 pub struct Witnessed(Vec<&'static str>);
 
 impl Witnessed {
+    /// Records a witness, if the step has reached it.
     pub fn record(&mut self, witness: &'static str, is_reached: bool) {
         if is_reached {
             self.0.push(witness);

@@ -252,6 +252,7 @@ pub struct Script<'a, W> {
 }
 
 impl<W: Searched> Script<'_, W> {
+    /// Returns the world after the steps so far.
     pub fn world(&self) -> &W {
         &self.state.world
     }

@@ -50,10 +50,12 @@ pub trait Walked: World {
 pub struct PathHash(u64);
 
 impl PathHash {
+    /// Identifies the path that has no action yet.
     pub fn new(configuration: impl Hash) -> Self {
         Self(FixedState::default().hash_one(configuration))
     }
 
+    /// Extends the path by an action.
     pub fn push(&mut self, action: impl Hash) {
         *self = Self::new((self.0, action));
     }

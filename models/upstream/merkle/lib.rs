@@ -45,6 +45,7 @@ pub trait Replicated: Protocol {
     fn converged(cluster: &Cluster<Self>, state: &State<Self>) -> bool;
 }
 
+/// Returns the invariant that a replica's entries are those that its blocks yield.
 pub fn merge_function<P: Replicated>() -> Stated<Cluster<P>> {
     invariant!(
         "merge_function",
@@ -55,6 +56,7 @@ pub fn merge_function<P: Replicated>() -> Stated<Cluster<P>> {
     .witness("concurrent_heads")
 }
 
+/// Returns the invariant that replicas at rest with equal heads have equal entries.
 pub fn agreement_at_rest<P: Replicated>() -> Stated<Cluster<P>> {
     Claim::<Cluster<P>>::always("agreement_at_rest", |cluster, state| {
         !at_rest(cluster, state) || agree(cluster, state)
@@ -67,6 +69,7 @@ pub fn agreement_at_rest<P: Replicated>() -> Stated<Cluster<P>> {
     .witness("rest_after_work")
 }
 
+/// Returns the witness of a replica with two heads.
 pub fn concurrent_heads<P: Replicated>() -> Stated<Cluster<P>> {
     Claim::<Cluster<P>>::sometimes("concurrent_heads", |cluster, state| {
         let mut stores = cluster.images(state).map(P::store);
@@ -75,6 +78,7 @@ pub fn concurrent_heads<P: Replicated>() -> Stated<Cluster<P>> {
     .stated("Some replica has two heads at once.")
 }
 
+/// Returns the witness that the cluster comes to rest after all calls.
 pub fn rest_after_work<P: Replicated>() -> Stated<Cluster<P>> {
     Claim::<Cluster<P>>::sometimes("rest_after_work", |cluster, state| {
         cluster.clients_done(state) && at_rest(cluster, state)
@@ -82,6 +86,7 @@ pub fn rest_after_work<P: Replicated>() -> Stated<Cluster<P>> {
     .stated("All clients are done, no message is in flight, and all replicas have equal heads.")
 }
 
+/// Returns the witness that the cluster converges after it has spent its faults.
 pub fn converged_after_every_fault<P: Replicated>() -> Stated<Cluster<P>> {
     Claim::<Cluster<P>>::sometimes("converged_after_every_fault", |cluster, state| {
         cluster.spent(state) == cluster.bounds.faults

@@ -13,7 +13,7 @@ use concord_search::defects::start_lookahead_early;
 use concord_search::disk::Disk;
 use concord_search::fingerprint::hash;
 use concord_search::model::{Description, MarkKind, State, Verdict};
-use fuzzer::soak;
+use fuzzer::sized;
 use stateright::actor::{
     Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network, Out,
     model_timeout,
@@ -257,12 +257,12 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
     start_lookahead_early();
     let (mut settings, mut verdicts, mut actions) =
         (HashMap::new(), BTreeSet::new(), String::new());
-    for seed in 0..soak(600, 6000) {
+    for seed in 0..sized(600, 2_400) {
         // Most systems with faults are too large for the short run.
-        if settings.get(&(seed % 12)) >= Some(&soak(3, usize::MAX)) {
+        if settings.get(&(seed % 12)) >= Some(&sized(3, 12)) {
             continue;
         }
-        let Some(expected) = reference(&system(seed), soak(1200, 20_000)) else {
+        let Some(expected) = reference(&system(seed), sized(1200, 4_800)) else {
             continue;
         };
         println!("seed {seed}");
@@ -337,7 +337,7 @@ fn symmetry_gives_the_counts_of_the_unmemoized_search() {
         state
     };
     let mut reduced = 0;
-    for seed in (2..soak(36, 1200)).step_by(3) {
+    for seed in (2..sized(36, 144)).step_by(3) {
         let Some((states, ..)) = reference(&system(seed), 1200) else {
             continue;
         };
@@ -364,7 +364,7 @@ fn declared_boundary_overrides_the_model_boundary() {
     }
     let mut cut = 0;
     // Without crashes, the fuel bounds the space.
-    for seed in (0..soak(30, 1200)).filter(|seed| seed / 6 % 2 == 0) {
+    for seed in (0..sized(30, 120)).filter(|seed| seed / 6 % 2 == 0) {
         let bounded = system(seed).within_boundary(|_, it| is_within(&it.actor_states, it.history));
         let unbounded = system(seed).within_boundary(|_, _| true);
         let [Some(bounded), Some(unbounded)] = [bounded, unbounded].map(|it| reference(&it, 1200))

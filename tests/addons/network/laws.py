@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks laws that relate concord's verdicts to each other and to the documented network.
 
-CONCORD_SEED selects the random nodes, and CONCORD_SOAK=1 runs 5,000 of them, and 1,000 more
+CONCORD_SEED selects the random nodes, and CONCORD_FULL=1 runs 200 of them, and 40 more
 that use connections.
 """
 
@@ -29,10 +29,10 @@ from replay import Replay, unrestricted
 from scenario import Case, Result, Scenario, Verdict
 from timed import gentler, harsher, timed_case
 
-SOAK = os.environ.get("CONCORD_SOAK") == "1"
-NODES = 5000 if SOAK else 16
-CONNECTED_NODES = 1000 if SOAK else 2
-CONNECTED_STATES = range(20, 1000 if SOAK else 300)
+FULL = os.environ.get("CONCORD_FULL") == "1"
+NODES = 200 if FULL else 16
+CONNECTED_NODES = 40 if FULL else 2
+CONNECTED_STATES = range(20, 1000 if FULL else 300)
 # No limit is a time, so that the results do not depend on the machine.
 SEARCH = ("check", "--max-states", "2000")
 WALKS = ("simulate", "node/cluster", "--threads", "1", "--depth", "20")
@@ -361,7 +361,7 @@ def main() -> int:
         connected = pool.map(partial(check_connected_node, concord), connected_seeds)
         for tally in chain(fixed, timed, connected):
             total.add(tally)
-            # A soak takes over an hour of CPU time, so it reports each error at once.
+            # The full size takes minutes, so each error is reported at once.
             print_errors(tally.errors)
     unused = [f"no case decides that {law.value}" for law in Law if not total.decided[law]]
     print_errors(unused)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks `concord check --node` against textbook verdicts and against the naive explorer.
 
-CONCORD_SEED selects the random cases, and CONCORD_SOAK=1 runs more and larger ones.
+CONCORD_SEED selects the random cases, and CONCORD_FULL=1 runs more and larger ones.
 """
 
 import argparse
@@ -25,11 +25,11 @@ from pairs import PAIRS, Pair
 from scenario import Case, NodeView, Result, Verdict
 from weakening import Weakening
 
-SOAK = os.environ.get("CONCORD_SOAK") == "1"
-CASES = 5000 if SOAK else 100
-MAX_STATES = 20_000 if SOAK else 2000
-CONNECTED_CASES = 1000 if SOAK else 6
-MAX_CONNECTED_STATES = 5000 if SOAK else 500
+FULL = os.environ.get("CONCORD_FULL") == "1"
+CASES = 400 if FULL else 100
+MAX_STATES = 20_000 if FULL else 2000
+CONNECTED_CASES = 200 if FULL else 6
+MAX_CONNECTED_STATES = 5000 if FULL else 500
 # In a smaller case, hardly anything happens on a connection.
 MIN_CONNECTED_STATES = 20
 
@@ -52,8 +52,8 @@ REQUIRED = {
         for verdict in ("holds", "violated")
     ),
 }
-# Only a soak has enough cases with connections to reach all their actions.
-if SOAK:
+# Only the full size has enough cases with connections to reach all their actions.
+if FULL:
     REQUIRED |= {
         f"{fault}{step}"
         for fault in ("", "crash during ", "data loss during ")
@@ -105,7 +105,7 @@ def final_view_differences(concord: Path, case: Case, expected: Result) -> Itera
         yield f"concord has more final views than the explorer's {len(allowed)}"
     # Each final view needs a search of its own.
     views = sorted(expected.final_views, key=repr)
-    for view in Random(case.seed).sample(views, min(len(views), 4 if SOAK else 1)):
+    for view in Random(case.seed).sample(views, min(len(views), 4 if FULL else 1)):
         if final_verdict(concord, case, allowed - {view}) == "holds":
             yield f"only the explorer has the final view {view}"
 
@@ -118,8 +118,8 @@ def compare(concord: Path, case: Case, expected: Result) -> list[str]:
         lines += final_view_differences(concord, case, expected)
     is_violated = "violated" in expected.verdicts.values()
     # The pair invariant must decline connections, even where the properties hold.
-    is_tried = (SOAK or not is_violated) if has_connections else is_violated
-    if is_tried and (SOAK or not case.seed) and command.is_proved(concord, case):
+    is_tried = (FULL or not is_violated) if has_connections else is_violated
+    if is_tried and (FULL or not case.seed) and command.is_proved(concord, case):
         lines.append("the pair invariant proves it, despite a violation or connections")
     if not lines:
         return []

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
-use common::soak;
+use common::sized;
 use concord_broadcast::{Broadcaster, CAPACITY, Dequeued, PubSub, Receipt, Stop, TOPIC};
 
 use super::inbox::inbox_of;
@@ -57,7 +57,7 @@ fn drain<M>(mut next: impl FnMut() -> Result<Dequeued<M>, Stop>) -> (Vec<M>, u64
 #[test]
 fn every_message_is_received_once_in_order_or_counted_as_dropped() {
     const SENDERS: u64 = 4;
-    let each = soak(20_000, 2_000_000);
+    let each = sized(20_000, 80_000);
     for capacity in [1, 3, 100] {
         let inbox = inbox_of::<(u64, u64)>(capacity);
         let inbox = &inbox;

@@ -11,7 +11,7 @@ use std::time::Instant;
 use crate::broadcast::scenarios::{
     Case, Outcome, Returned, TWO_WAIT, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9,
 };
-use fuzzer::soak;
+use fuzzer::sized;
 
 use crate::broadcast::{Receipt, Stop};
 use crate::explore::{explore, scaled};
@@ -61,16 +61,14 @@ impl Exploration {
         }
     }
 
-    /// Bounds preemptions except in a soak, for a case whose full search takes nearly a minute.
+    /// Bounds preemptions except at full size, for a case whose whole search takes nearly a minute.
     fn long(self) -> Self {
-        match soak(0, 1) {
-            0 => Self {
-                preemption_bound: Some(5),
-                minimum: 2_000,
-                ..self
-            },
-            _ => self,
-        }
+        let bounded = Self {
+            preemption_bound: Some(5),
+            minimum: 2_000,
+            ..self
+        };
+        sized(bounded, self)
     }
 
     const fn of_tasks(self) -> Self {

@@ -7,7 +7,7 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use common::process::{again, next_line};
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_adapters::gossip::Gossip;
 use concord_broadcast::{Broadcaster, CAPACITY, Inbox, PubSub, Stop, TOPIC};
 use rand::{RngExt, SeedableRng};
@@ -173,7 +173,7 @@ fn burst_drops_messages_of_a_slow_consumer_in_bounded_memory() {
     if let Ok(burst) = env::var(BURST) {
         return slow_side(&burst);
     }
-    let size = soak(10_000, 100_000);
+    let size = sized(10_000, 40_000);
     let [once, tenfold] = [size, 10 * size].map(|size| {
         let figures = burst(size);
         let accounted = figures.returned + figures.dropped + figures.rejected + figures.pending;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use common::{cases, seed, soak};
+use common::{cases, seed, sized};
 use concord_catalog::index::Index;
 use proptest::prelude::*;
 use quickcheck::quickcheck;
@@ -187,7 +187,7 @@ fn unsorted_keys_panic() {
 #[test]
 fn search_is_correct_on_large_binary_and_tenant_tables() {
     let mut random = ChaCha8Rng::seed_from_u64(seed());
-    for round in 0..soak(2, 200) {
+    for round in 0..sized(2, 8) {
         let size = if round % 2 == 0 { 10_000 } else { 3_333 };
         let binary = (0..size)
             .map(|_| random.random::<[u8; 16]>().to_vec())

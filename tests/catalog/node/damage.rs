@@ -105,7 +105,7 @@ fn damage_is_harmless_or_refused() {
     let path = folder.path().join("catalog.redb");
     let [killed, closed] = prepare(&path);
     let mut outcomes = BTreeMap::<_, u64>::new();
-    for seed in seed()..seed() + sized(10, 30, 1000) {
+    for seed in seed()..seed() + sized(10, 30) {
         println!("CONCORD_SEED={seed}");
         let process = [Process::Closed, Process::Killed, Process::Running][seed as usize % 3];
         let bytes = if process == Process::Killed {

@@ -81,7 +81,7 @@ fn run(seeds: u64, flush: Flush) -> (Figures, Vec<String>) {
 
 #[test]
 fn power_loss_leaves_the_acknowledged_or_in_flight_catalog() {
-    let (figures, losses) = run(sized(15, 60, 2_000), Flush::Kept);
+    let (figures, losses) = run(sized(15, 60), Flush::Kept);
     assert!(losses.is_empty(), "{losses:#?}");
     // The run covered the hard cases.
     assert!(figures.crashes.while_opening > 0, "{figures:?}");
@@ -93,7 +93,7 @@ fn power_loss_leaves_the_acknowledged_or_in_flight_catalog() {
 /// A disk that ignores flushes stands in for a store that does not sync.
 #[test]
 fn a_store_that_does_not_sync_is_caught() {
-    let (_, losses) = run(sized(8, 20, 100), Flush::Ignored);
+    let (_, losses) = run(sized(8, 20), Flush::Ignored);
     assert!(!losses.is_empty());
 }
 

@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use common::process::{again, next_line, say};
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_adapters::catalog::MvccStore;
 use concord_catalog::Level;
 use rand::{RngExt, SeedableRng};
@@ -90,7 +90,7 @@ fn kill_again_and_again(test: &str, level: Level) {
     if let Ok(role) = env::var(ROLE) {
         return work_until_killed(&role, &Ledger::new(level));
     }
-    let (kills, seed) = (soak(8, 200), seed());
+    let (kills, seed) = (sized(8, 32), seed());
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let folder = tempfile::tempdir().expect("a folder");
     let mut ledger = Ledger::new(level);

@@ -302,7 +302,7 @@ fn small_messages() -> Vec<Stamped> {
 #[test]
 fn index_matches_linear_scan_on_all_small_logs() {
     let messages = small_messages();
-    let length = sized(2, 4, 5) as u32;
+    let length = sized(2, 4) as u32;
     let mut runs = 0_u64;
     for number in 0..messages.len().pow(length) {
         let log = (0..length).map(|place| {

@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use common::soak;
+use common::sized;
 use concord_causal::shell::{Abandoned, Answer, Owner, Refused, Shell, Unanswered, answer};
 
 const CALLERS: u64 = 4;
@@ -31,7 +31,7 @@ fn served<R>(owner: Owner<R>) -> Vec<R> {
 
 #[test]
 fn requests_are_served_once_and_in_per_caller_order() {
-    let each = soak(2_000, 200_000);
+    let each = sized(2_000, 8_000);
     for limit in [1, 2, 100] {
         let (shell, owner) = node::<Request>(limit, 0);
         let mut counts = [0; CALLERS as usize];
@@ -70,7 +70,7 @@ fn requests_are_served_once_and_in_per_caller_order() {
 #[test]
 fn full_queue_blocks_callers() {
     const LIMIT: usize = 3;
-    let each = soak(2_000, 200_000);
+    let each = sized(2_000, 8_000);
     let (shell, owner) = node(LIMIT, 0);
     let posted = AtomicUsize::new(0);
     let mut taken = 0;

@@ -233,7 +233,7 @@ fn truncated_log_is_at_worst_incomplete() {
 
 #[test]
 #[ignore = "long: the log needs 256 MiB"]
-fn dropping_a_backlog_needs_no_receipts() {
+fn dropping_a_backlog_needs_no_receipts_at_full_size() {
     let [mut a, mut b, c] = group();
     a.create("m");
     for tag in 0..8 {

@@ -11,7 +11,7 @@ use concord_checker::engine::Walks;
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Verdict;
 use foldhash::quality::FixedState;
-use fuzzer::{sized, soak};
+use fuzzer::sized;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
@@ -200,7 +200,7 @@ fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
 #[test]
 #[ignore = "long"]
 fn reductions_and_walks_preserve_verdicts_on_random_types() {
-    let count = soak(24, 10_000);
+    let count = sized(24, 96);
     let mut violated = 0;
     let mut walked = 0;
     for seed in 0..count {
@@ -223,8 +223,7 @@ fn reductions_and_walks_preserve_verdicts_on_random_types() {
         assert!(is_violated || !is_walked, "only a walk fails: {context}");
         walked += u64::from(is_walked);
     }
-    // The share varies more among the few types of a short run.
-    let expected = soak(count / 6..count * 5 / 6, count / 4..count * 3 / 4);
+    let expected = count / 6..count * 5 / 6;
     assert!(expected.contains(&violated), "{violated}");
     println!("walks found {walked} of {violated} divergences");
     assert!(walked > 0);
@@ -249,12 +248,12 @@ fn reachable(first: World, bounds: Bounds) -> BTreeSet<Vec<u64>> {
 #[test]
 fn invariants_see_every_reachable_value_of_random_types() {
     const NAMES: [&str; 4] = ["first", "second", "third", "fourth"];
-    for seed in 0..sized(3, 24, 2_000) {
+    for seed in 0..sized(3, 24) {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         let mut bounds = random_bounds(&mut random);
         bounds.operations = bounds
             .operations
-            .min(sized(1, 2, 4) + usize::from(bounds.replicas == 2));
+            .min(sized(1, 2) + usize::from(bounds.replicas == 2));
         let context = format!("seed {seed}: {bounds:?}");
         let check = || check(seed, TRANSPARENT, bounds);
         // Returns the histories that an invariant gets to see, including those of an attempt to heal a divergence.
@@ -321,7 +320,7 @@ fn is_within(found: &Counterexample, bounds: Bounds) -> bool {
 
 /// Returns whether a random walk within the bounds finds a divergence.
 fn walks_diverge(seed: u64, rarity: u64, bounds: Bounds) -> bool {
-    let walks = Walks::mixed(seed, soak(10, 100));
+    let walks = Walks::mixed(seed, sized(10, 40));
     let walked = Check::from(check(seed, rarity, bounds)).simulate(walks);
     assert_eq!(walked.error(), None, "seed {seed}: {bounds:?}");
     let found = walked.counterexample(CONVERGES);

@@ -49,10 +49,10 @@ fn limit_within_the_bounds_is_inconclusive() {
 #[test]
 fn walks_find_and_shrink_bugs_beyond_the_search() {
     late_bug()
-        .operations(fuzzer::full(2, 3))
+        .operations(fuzzer::sized(2, 3))
         .run()
         .assert_holds();
-    for seed in 0..fuzzer::full(1, 2) {
+    for seed in 0..fuzzer::sized(1, 2) {
         let run = |threads| {
             let check = late_bug().timeout(Duration::MAX).max_states(500);
             violation(check.seed(seed).threads(threads))
@@ -128,7 +128,7 @@ fn proptest_finds_and_shrinks_schedules() {
         let config = Config {
             rng_seed: RngSeed::Fixed(seed),
             failure_persistence: None,
-            cases: fuzzer::full(32, 256),
+            cases: fuzzer::sized(32, 256),
             ..Config::default()
         };
         let check = pn_counter(has_bug).operations(10);

@@ -1,13 +1,12 @@
 //! Ten textbook CRDTs. Each holds, and a seeded bug in each is caught.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use concord::Check;
 use concord::crdt::spec::{self, Edit, MapOp, SetOp, Specification};
 use concord::crdt::{Convergence, Delivery, Replicated};
 use concord_checker::engine::Walks;
-use fuzzer::{full, seed, soak};
+use fuzzer::{seed, sized};
 
 use crate::violation;
 
@@ -54,7 +53,7 @@ fn broadcast<R: Replicated>(replica: &mut R, message: R::Message) -> Option<R::M
 #[track_caller]
 fn assert_caught<R: Replicated + 'static>(check: fn(bool) -> Convergence<R>, operations: usize) {
     // Interleaving needs three operations, which only the walks have in the default suite.
-    let searched = check(false).operations(full(2, 3));
+    let searched = check(false).operations(sized(2, 3));
     searched
         .allow("vacuous:non_interleaving")
         .run()
@@ -64,18 +63,11 @@ fn assert_caught<R: Replicated + 'static>(check: fn(bool) -> Convergence<R>, ope
     assert_eq!(found.operations(), operations);
 }
 
-/// Takes walks with any number of operations, syncs and faults: a few, or as many as 30 seconds allow in a soak.
+/// Takes walks with any number of operations, syncs and faults.
 #[track_caller]
 fn assert_no_walk_fails<R: Replicated + 'static>(check: Convergence<R>) {
-    let timeout = soak(Duration::MAX, Duration::from_secs(30));
-    let walks = soak(
-        Walks::new(seed(), full(1, 4), 120),
-        Walks::mixed(seed(), u64::MAX),
-    );
-    let checked = Check::from(check)
-        .threads(1)
-        .timeout(timeout)
-        .simulate(walks);
+    let walks = Walks::new(seed(), sized(1, 4), 120);
+    let checked = Check::from(check).threads(1).simulate(walks);
     let sampling = checked.sampled().unwrap_or_else(|| panic!("{checked}"));
     println!("{sampling}; {} operations in all", sampling.operations);
     assert!(

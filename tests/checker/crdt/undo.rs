@@ -5,7 +5,7 @@ use concord::crdt::spec::{self, Edit, UndoableEdit};
 use concord::crdt::{Convergence, Delivery, Replicated};
 use concord_checker::engine::Walks;
 
-use fuzzer::{seed, soak};
+use fuzzer::{seed, sized};
 
 use crate::violation;
 
@@ -266,7 +266,7 @@ fn editors(design: Design, bug: Option<Bug>) -> Convergence<Editor> {
 
 #[test]
 fn list_with_undo_accepts_each_design() {
-    let walks = soak(10, 3_000);
+    let walks = sized(10, 40);
     for design in DESIGNS {
         for delivery in [Delivery::Causal, Delivery::Any] {
             let check = editors(design, None).named(format!("{design:?}"));

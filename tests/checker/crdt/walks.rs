@@ -6,7 +6,7 @@ use std::fs;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use concord::crdt::{Convergence, Delivery, Replicated, Violation, spec};
-use fuzzer::{seed, soak};
+use fuzzer::{seed, sized};
 
 use crate::command::command_for;
 use crate::{Bag, violation};
@@ -160,11 +160,11 @@ fn kinds(violation: &Violation) -> Vec<&str> {
 
 #[test]
 fn walks_find_a_bug_that_needs_a_long_history() {
-    let length = soak(40, 300);
+    let length = sized(40, 300);
     let check = ledger(Some(Bug::LosesEntry(length))).replicas(2);
     let found = violation(check.walk_operations(1_000));
     // Shrinking has a maximum number of steps, which a history of hundreds of operations exhausts.
-    let expected = length..=soak(length, 2 * length);
+    let expected = length..=sized(length, 2 * length);
     assert!(expected.contains(&found.operations()), "{found}");
     assert!(found.to_string().contains("1 to "), "{found}");
     println!("{} operations", found.operations());
@@ -191,7 +191,7 @@ fn editor_steps_hold_for_a_correct_type_on_every_network() {
         let check = with_batches(with_transactions(ledger(None)), None);
         let check = check.garbage_collection(Ledger::collect).duplicates(2);
         let check = check.delivery(delivery).satisfies(spec::counter());
-        let report = check.operations(1).walks(soak(25, 20_000)).run();
+        let report = check.operations(1).walks(sized(25, 100)).run();
         report.assert_holds();
     }
 }

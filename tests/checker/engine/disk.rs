@@ -125,7 +125,7 @@ fn disk_search_of_a_variant_stops_at_the_same_layer() {
 #[test]
 fn repeatedly_resumed_search_matches_an_uninterrupted_one() {
     let (model, folder) = (
-        of_managers(fuzzer::soak(4, 5)),
+        of_managers(fuzzer::sized(4, 5)),
         tempfile::tempdir().unwrap(),
     );
     let disk = Disk::checkpoint(folder.path()).spill_at(50);

@@ -62,9 +62,13 @@ fn advance(model: &impl Checkable, directory: &Path) -> usize {
 
 #[test]
 fn distributed_search_matches_single_process_search() {
-    for &(count, used) in &[(2, 1), (1, 2), (5, 1)][..fuzzer::full(2, 3)] {
+    for &(count, used) in &[(2, 1), (1, 2), (5, 1)][..fuzzer::sized(2, 3)] {
         let processes = Process::workers(count);
-        assert_same(&of_managers(fuzzer::full(4, 5)), &threads(used), &processes);
+        assert_same(
+            &of_managers(fuzzer::sized(4, 5)),
+            &threads(used),
+            &processes,
+        );
         assert_same(&gossip::fair(), &threads(used), &processes);
         assert_same(&Line::to(100), &threads(used), &processes);
     }

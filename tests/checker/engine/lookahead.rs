@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use concord_search::defects::start_lookahead_early;
 use concord_search::fingerprint::hash;
-use fuzzer::{sized, soak};
+use fuzzer::sized;
 use stateright::Model;
 
 use concord_checker::{Check, Checked};
@@ -109,7 +109,7 @@ fn has_far_example(checked: &Checked<Maze>) -> bool {
 #[test]
 fn lookahead_matches_breadth_first_counts_depth_and_paths() {
     start_lookahead_early();
-    for seed in 0..sized(8, 40, 2000) {
+    for seed in 0..sized(8, 40) {
         println!("seed {seed}");
         let expected = breadth_first(check(seed, seed % 4 == 0));
         let checked = check(seed, seed % 4 == 0)
@@ -140,7 +140,7 @@ fn lookahead_matches_breadth_first_counts_depth_and_paths() {
 fn search_without_a_graph_matches_breadth_first_under_each_limit() {
     start_lookahead_early();
     let mut outcomes = BTreeSet::new();
-    for seed in 0..sized(12, 24, 2000) {
+    for seed in 0..sized(12, 24) {
         println!("seed {seed}");
         let states = breadth_first(check(seed, false)).states();
         for (fails_fast, max_states) in [
@@ -215,7 +215,7 @@ fn pass_without_a_graph_lacks_its_depth_but_not_its_examples() {
 fn depth_first_keeps_counts_verdicts_and_counterexamples() {
     start_lookahead_early();
     let mut verdicts = Vec::new();
-    for seed in 0..soak(24, 1000) {
+    for seed in 0..sized(24, 96) {
         println!("seed {seed}");
         let check = || check(seed, false).sometimes("never", |_, _| false);
         let expected = breadth_first(check());

@@ -5,7 +5,7 @@ use concord_checker::engine::Walks;
 use concord_distributed::Process;
 use concord_search::disk::Disk;
 use concord_search::model::{Fairness, Verdict};
-use fuzzer::{full, sized};
+use fuzzer::sized;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
@@ -91,7 +91,7 @@ fn cases(cases: u32) -> ProptestConfig {
 
 proptest! {
     // Starting the workers and creating the files takes far longer than these searches.
-    #![proptest_config(cases(sized(6, 60, 3000)))]
+    #![proptest_config(cases(sized(6, 60)))]
 
     #[test]
     fn parallel_and_disk_searches_find_the_same_lassos(graph in graphs()) {
@@ -118,7 +118,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(cases(full(300, 3000)))]
+    #![proptest_config(cases(sized(300, 3000)))]
 
     #[test]
     fn verdicts_and_lassos_agree_with_the_oracle(graph in graphs()) {

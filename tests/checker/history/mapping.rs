@@ -364,7 +364,7 @@ fn etcd_example_rejects_a_scan_with_more_entries_than_its_limit() {
 #[test]
 fn scan_has_the_verdict_of_a_read_of_every_key() {
     let mapping = "line = [{ when.f = 'scan', f = 'get', scan = { start = 0, entries = '$found', key = 0, value = 1 } }]";
-    let cases = sized(200, 1_000, 100_000);
+    let cases = sized(200, 1_000);
     let mut refused = 0;
     for seed in 0..cases {
         let mut random = ChaCha8Rng::seed_from_u64(seed);

@@ -18,7 +18,7 @@ use std::time::Duration;
 use concord_logs::conformance::{Conformance, CounterOutput, LogError};
 use concord_logs::history::*;
 use concord_search::limits::{Limits, Stop};
-use fuzzer::{sized, soak};
+use fuzzer::sized;
 use serde_json::{Value, json};
 
 use self::workload::Workload;
@@ -92,7 +92,7 @@ fn long_histories_take_few_states_per_operation() {
         (Model::Set, Some(5)),
         (Model::Counter, Some(5)),
     ] {
-        let operations = sized(2_000, 10_000, 200_000);
+        let operations = sized(2_000, 10_000);
         let workload = Workload {
             operations,
             values,
@@ -111,7 +111,7 @@ fn long_histories_take_few_states_per_operation() {
 
 #[test]
 fn fifty_clients_with_unknown_outcomes_are_decided() {
-    for seed in 0..soak(2, 200) {
+    for seed in 0..sized(2, 8) {
         for (values, unknown) in [(Some(5), 0), (Some(5), 20), (None, 0), (None, 20)] {
             for is_stale in [false, true] {
                 let workload = Workload {

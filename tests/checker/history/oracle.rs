@@ -105,7 +105,7 @@ fn random_history(
 }
 
 fn agrees(model: Model, functions: &'static [&'static str], check: impl Fn(&History) -> Report) {
-    let cases = fuzzer::sized(300, 3_000, 100_000);
+    let cases = fuzzer::sized(300, 3_000);
     let mut refused = 0;
     for seed in 0..cases {
         let operations = random_history(model, functions, 1, seed);
@@ -223,7 +223,7 @@ fn order_of_each_process_at_equal_times_agrees_with_brute_force() {
         (Model::Counter, &["read", "add", "decrement", "incr"]),
     ];
     for ((model, functions), keys) in workloads.into_iter().flat_map(|it| [(it, 1), (it, 2)]) {
-        let cases = fuzzer::sized(200, 1_000, 50_000);
+        let cases = fuzzer::sized(200, 1_000);
         let mut reordered = 0;
         for seed in 0..cases {
             let mut random = ChaCha8Rng::seed_from_u64(seed);

@@ -73,7 +73,7 @@ fn ordered_stream_holds_on_a_connection_and_is_violated_on_fifo_messages() {
     for scenario in [none().losses(1), none().crashes(1), none().partitions(1)] {
         let connected = || sequence(Transport::Connection, scenario.clone());
         connected().run().assert_holds();
-        let walked = connected().simulate(Walks::mixed(1, fuzzer::full(20, 200)));
+        let walked = connected().simulate(Walks::mixed(1, fuzzer::sized(20, 200)));
         assert!(!walked.has_violation(), "{walked}");
 
         let messages = sequence(Transport::Messages, scenario).run();

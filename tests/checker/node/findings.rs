@@ -383,7 +383,7 @@ impl Node for Ticker {
 
 #[test]
 fn timed_walks_shrink_to_the_firings_that_the_time_needs() {
-    for seed in 1..=fuzzer::full(3, 20) {
+    for seed in 1..=fuzzer::sized(3, 20) {
         let calls: [&[()]; 2] = [&[], &[()]];
         let scenario = Scenario::without_faults().clients(calls).clock_drift(0.0);
         let checked = Nodes::<Ticker>::cloned(scenario).simulate(Walks::mixed(seed, 100));

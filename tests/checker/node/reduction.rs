@@ -14,7 +14,7 @@ use concord_search::disk::Disk;
 use concord_search::limits::{Limits, Progress};
 use concord_search::model::{Bounds, Verdict};
 use concord_search::proof::Method;
-use fuzzer::{seed, sized, soak};
+use fuzzer::{seed, sized};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -188,10 +188,10 @@ fn reduced_search_matches_unreduced_search() {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     let mut compared = 0;
     let mut states = [0, 0];
-    while compared < sized(2, 12, 1_000) {
+    while compared < sized(2, 12) {
         let case = rng.random();
         let (check, all_bases) = random_check(case);
-        let full = unreduced(check).max_states(soak(600, 5_000)).run();
+        let full = unreduced(check).max_states(sized(600, 2_400)).run();
         if !full.is_complete() {
             continue;
         }

@@ -7,7 +7,7 @@ use concord_checker::registry::model;
 use concord_node::{Context, Node, Nodes, Scenario};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::rerun::RerunVerdict;
-use fuzzer::{seed, sized, soak};
+use fuzzer::{seed, sized};
 use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use rand_chacha::ChaCha8Rng;
@@ -251,12 +251,12 @@ fn twenty_saved_bugs_pass_after_their_fixes_and_after_no_harmless_change() {
         }
     }
     cases.shuffle(&mut random);
-    for (program, subcommand) in &cases[..sized(2, 20, 20)] {
+    for (program, subcommand) in &cases[..sized(2, 20)] {
         println!("{subcommand}");
         let folder = program.save(program.scenario(), subcommand);
         let found = read(&folder).counterexample;
         let mut changes = HARMLESS;
-        for round in 0..soak(1, 7) {
+        for round in 0..sized(1, 4) {
             changes.shuffle(&mut random);
             let changed = program.with(&changes[..=(round + 2) % changes.len()]);
             changed.rerun(program.scenario(), &folder, 1);
@@ -264,7 +264,7 @@ fn twenty_saved_bugs_pass_after_their_fixes_and_after_no_harmless_change() {
             assert_eq!(rerun.verdict, RerunVerdict::Confirmed, "{rerun:?}");
         }
         // The last change, a heartbeat, makes each new walk long.
-        let mut changes = HARMLESS[..soak(3, 7)].to_vec();
+        let mut changes = HARMLESS[..sized(3, 7)].to_vec();
         changes.push(Change::Fix);
         program.with(&changes).rerun(program.scenario(), &folder, 0);
     }

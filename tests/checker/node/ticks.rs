@@ -11,7 +11,7 @@ use concord_checker::engine::Walks;
 use concord_node::{Context, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
 use concord_search::proof::Method;
-use fuzzer::{seed, sized, soak};
+use fuzzer::{seed, sized};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -411,8 +411,8 @@ fn spend(world: &World, kind: usize) -> Option<World> {
 
 #[test]
 fn timed_verdicts_agree_with_a_brute_force_over_ticks() {
-    let cases = sized(5, 20, 2_000);
-    let max_worlds = soak(1_000, 20_000);
+    let cases = sized(5, 20);
+    let max_worlds = sized(1_000, 4_000);
     let mut saved_by_time = 0;
     let mut violated = 0;
     let small = (0..).filter_map(|seed| {
@@ -470,7 +470,7 @@ fn walked_case(rng: &mut ChaCha8Rng) -> (Case, Scenario) {
     }
     let scenario = case.scenario().converges(true).quiesces(true);
     let scenario = scenario
-        .settle_steps(soak(40, 200))
+        .settle_steps(sized(40, 160))
         .slow_timers(rng.random_ratio(1, 5))
         .partitions(rng.random_ratio(1, 6).into())
         .data_losses(rng.random_ratio(1, 6).into())
@@ -500,7 +500,7 @@ fn recorded(
 
 #[test]
 fn walks_refute_no_property_that_the_search_proves() {
-    let cases = soak(10, 300);
+    let cases = sized(10, 40);
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     let mut compared = 0;
     let mut proved = 0;
@@ -513,7 +513,7 @@ fn walks_refute_no_property_that_the_search_proves() {
             ignores_time: false,
         };
         // A search that ends at a limit would spend its time on a hint.
-        if oracle.reachable_views(soak(100, 1_000)).is_none() {
+        if oracle.reachable_views(sized(100, 400)).is_none() {
             continue;
         }
         compared += 1;
@@ -522,7 +522,7 @@ fn walks_refute_no_property_that_the_search_proves() {
         let searched = nodes.run();
         assert!(searched.is_complete(), "seed {}: {searched}", seed());
         let (nodes, walked_views) = recorded(&case, &scenario, phase);
-        let walked = nodes.simulate(Walks::new(compared, soak(20, 50), 12).keep_going(true));
+        let walked = nodes.simulate(Walks::new(compared, sized(20, 50), 12).keep_going(true));
         let report = format!("seed {}, case {compared}: {searched}\n{walked}", seed());
         assert_eq!(walked.error(), None, "{report}");
         let searched_views = searched_views.lock().unwrap();

@@ -12,7 +12,7 @@ use concord_logs::history::Model as DataType;
 use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
 use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::model::{MarkKind, Verdict};
-use fuzzer::{seed, soak};
+use fuzzer::{seed, sized};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -116,7 +116,7 @@ fn find(nodes: Nodes<Scripted>) -> Checked<Model> {
 /// Takes a few short walks, and asserts that none has a violation.
 #[track_caller]
 fn assert_passes(nodes: Nodes<Scripted>) {
-    assert_no_finding(&nodes.simulate(walks(soak(20, 2_000), 30)));
+    assert_no_finding(&nodes.simulate(walks(sized(20, 80), 30)));
 }
 
 #[track_caller]
@@ -372,7 +372,7 @@ fn long_histories_pass_the_level_of_their_protocol() {
         sets(Replication::States, Scenario::causal),
         sets(Replication::Elements, eventual_with_sessions),
     ] {
-        let checked = nodes.simulate(walks(soak(2, 200), 200));
+        let checked = nodes.simulate(walks(sized(2, 8), 200));
         assert_no_finding(&checked);
         let sampled = checked.sampled().unwrap();
         assert!(sampled.max_operations >= 40, "{checked}");
@@ -822,7 +822,7 @@ fn rerun_confirms_a_finding_until_it_is_fixed() {
         (cluster(2).converges(true).losses(1), announces, gossips),
         (cluster(2).quiesces(true).settle_steps(20), echoes, stops),
     ];
-    for (scenario, broken, fixed) in cases.into_iter().take(fuzzer::full(1, usize::MAX)) {
+    for (scenario, broken, fixed) in cases.into_iter().take(fuzzer::sized(1, usize::MAX)) {
         let checked = find(nodes(scenario.clone(), broken));
         let found = &checked.findings()[0].counterexample;
         let rerun = |script| nodes(scenario.clone(), script).check().rerun(found).verdict;

@@ -62,7 +62,7 @@ macro_rules! arithmetic {
         #[test]
         #[ignore = "needs z3"]
         fn $type() {
-            proof::<$module::Register>().effort(fuzzer::soak(4, 1000)).run().assert_proved();
+            proof::<$module::Register>().effort(fuzzer::sized(4, 16)).run().assert_proved();
         }
     )*};
 }

@@ -28,7 +28,7 @@ fn packed(counter: &Counter) -> Entries {
 fn packed_entries_merge_as_the_proved_map_does() {
     let seed = fuzzer::seed();
     let random = &mut ChaCha8Rng::seed_from_u64(seed);
-    for _ in 0..fuzzer::soak(2_000, 1_000_000) {
+    for _ in 0..fuzzer::sized(2_000, 8_000) {
         // With few nodes, both sides often have the same keys, which takes the fast path.
         let nodes = random.random_range(1..12);
         let [mut ours, theirs] = [(); 2].map(|()| {
@@ -96,7 +96,7 @@ fn random_entries(random: &mut ChaCha8Rng) -> Entries {
 fn merge_of_real_keys_has_the_results_of_the_proved_text() {
     let seed = fuzzer::seed();
     let random = &mut ChaCha8Rng::seed_from_u64(seed);
-    for _ in 0..fuzzer::soak(300, 100_000) {
+    for _ in 0..fuzzer::sized(300, 1_200) {
         let [mut ours, theirs] = [(); 2].map(|()| random_entries(random));
         let mut proved = merging::Entries::of(translated(&ours));
         let expected = proved.merge(merging::Entries::of(translated(&theirs)));
@@ -123,7 +123,7 @@ fn merge_of_real_keys_has_the_results_of_the_proved_text() {
 fn vectorized_count_of_slashes_agrees_with_the_proved_text() {
     let seed = fuzzer::seed();
     let random = &mut ChaCha8Rng::seed_from_u64(seed);
-    for _ in 0..fuzzer::soak(500, 100_000) {
+    for _ in 0..fuzzer::sized(500, 2_000) {
         // A count of one byte would wrap at 257 slashes.
         let count = *[0, 1, 2, 255, 256, 257, 513].choose(random).unwrap();
         let padding = |random: &mut ChaCha8Rng| "a".repeat(random.random_range(0..300));

@@ -21,7 +21,7 @@ use concord_search::disk::Disk;
 use concord_search::limits::Limits;
 use concord_search::model::baseline::peer;
 use concord_search::model::{Checkable, Description, Verdict};
-use fuzzer::{full, sized, soak};
+use fuzzer::sized;
 use stateright::{Checker as _, Model};
 
 /// Checks `model` on two threads, which must give the results of one thread.
@@ -59,7 +59,7 @@ fn assert_space<M: Checkable>(model: M, states: usize, depth: usize) {
 #[test]
 fn two_phase_commit_matches_published_state_counts() {
     let spaces = [(3, 288), (5, 8_832), (7, 296_448), (9, 10_340_352)];
-    let sizes = sized(2, 3, 4) as usize;
+    let sizes = sized(2, 3) as usize;
     for (managers, states) in spaces.into_iter().take(sizes) {
         // Each manager prepares, is heard and commits, and the coordinator commits once.
         let depth = 3 * managers as usize + 1;
@@ -80,7 +80,7 @@ fn paxos_with(clients: usize) -> paxos::System {
 #[ignore = "long"]
 fn paxos_state_space_matches_stateright() {
     let spaces = [(2, 16_668, 20), (3, 1_194_428, 27)];
-    let sizes = soak(1, 2) as usize;
+    let sizes = sized(1, 2) as usize;
     for (clients, states, depth) in spaces.into_iter().take(sizes) {
         let baseline = paxos_with(clients).checker().spawn_bfs().join();
         baseline.assert_properties();
@@ -107,7 +107,7 @@ fn gossip_has_the_expected_state_space() {
 
 #[test]
 fn grid_has_the_expected_state_space() {
-    let side = soak(100, 1_000) as usize;
+    let side = sized(100, 400) as usize;
     let model = Grid { side: side as u32 };
     assert_space(model, side * side, 2 * (side - 1));
 }
@@ -128,7 +128,7 @@ where
 fn check_builder_finds_the_published_state_counts() {
     assert_holds(TwoPhase::new(3), 288);
     assert_holds(TwoPhase::new(5), 8_832);
-    if full(false, true) {
+    if sized(false, true) {
         assert_holds(TwoPhase::new(7), 296_448);
         assert_holds(paxos_with(2), 16_668);
     }

@@ -70,59 +70,79 @@ fn assert_gave_up(checked: &Checked<Tree>) {
     assert!(text.contains("memoization needs more memory"), "{text}");
 }
 
-/// Runs `body` in a process of its own, since the limit counts the memory of other tests too.
-fn alone(test: &str, body: fn(&Path)) {
+/// Runs `body` this many times on one folder, each in a process of its own. The limit also counts the memory of other
+/// tests, and what the allocator has kept of an earlier search.
+fn alone(test: &str, times: usize, body: fn(&Path)) {
     const FOLDER: &str = "CONCORD_TEST_FOLDER";
     if let Some(folder) = env::var_os(FOLDER) {
         return body(folder.as_ref());
     }
-    let (folder, mut output) = (tempfile::tempdir().unwrap(), String::new());
-    let (mut child, mut stdout) = again(&format!("outgrown::{test}"), FOLDER, folder.path());
-    stdout.read_to_string(&mut output).unwrap();
-    assert!(
-        child.wait().unwrap().success() && output.contains("1 passed"),
-        "{output}"
-    );
+    let folder = tempfile::tempdir().unwrap();
+    for _ in 0..times {
+        let (mut child, mut stdout) = again(&format!("outgrown::{test}"), FOLDER, folder.path());
+        let mut output = String::new();
+        stdout.read_to_string(&mut output).unwrap();
+        assert!(
+            child.wait().unwrap().success() && output.contains("1 passed"),
+            "{output}"
+        );
+    }
 }
 
 #[test]
 #[ignore = "long"]
 fn disk_search_restarts_without_memoization() {
-    alone("disk_search_restarts_without_memoization", |_| {
+    alone("disk_search_restarts_without_memoization", 1, |_| {
         let checked = check().run_on_disk(&Disk::temporary()).unwrap();
         assert_gave_up(&checked);
         assert_covered(&checked);
     });
 }
 
-/// Stops a search after it gave up memoization, and resumes it.
-fn assert_resumes(run: impl Fn(Check<Tree>) -> Checked<Tree>) {
-    let part = run(check().max_states(STATES - 100));
-    assert_gave_up(&part);
-    assert!(!part.is_complete(), "{part}");
-    let whole = run(check());
-    assert_covered(&whole);
-    assert!(!whole.to_string().contains("memoization"), "{whole}");
+fn is_empty(folder: &Path) -> bool {
+    folder.read_dir().unwrap().next().is_none()
+}
+
+/// Stops the first search after it gave up memoization, and resumes it in the second.
+fn assert_resumes(is_first: bool, run: impl Fn(Check<Tree>) -> Checked<Tree>) {
+    if is_first {
+        let part = run(check().max_states(STATES - 100));
+        assert_gave_up(&part);
+        assert!(!part.is_complete(), "{part}");
+    } else {
+        let whole = run(check());
+        assert_covered(&whole);
+        assert!(!whole.to_string().contains("memoization"), "{whole}");
+    }
 }
 
 #[test]
 #[ignore = "long"]
 fn checkpoint_resumes_without_memoization() {
-    alone("checkpoint_resumes_without_memoization", |folder| {
-        assert_resumes(|check| check.run_on_disk(&Disk::checkpoint(folder)).unwrap());
+    alone("checkpoint_resumes_without_memoization", 2, |folder| {
+        let is_first = is_empty(folder);
+        assert_resumes(is_first, |check| {
+            check.run_on_disk(&Disk::checkpoint(folder)).unwrap()
+        });
     });
 }
 
 #[test]
 #[ignore = "long"]
 fn workers_restart_without_memoization_and_resume() {
-    alone("workers_restart_without_memoization_and_resume", |folder| {
-        thread::scope(|scope| {
-            for worker in Process::workers(2) {
-                let worker = worker.checkpoint(folder);
-                scope
-                    .spawn(move || assert_resumes(|check| check.run_distributed(&worker).unwrap()));
-            }
-        });
-    });
+    alone(
+        "workers_restart_without_memoization_and_resume",
+        2,
+        |folder| {
+            let is_first = is_empty(folder);
+            thread::scope(|scope| {
+                for worker in Process::workers(2) {
+                    let worker = worker.checkpoint(folder);
+                    scope.spawn(move || {
+                        assert_resumes(is_first, |check| check.run_distributed(&worker).unwrap())
+                    });
+                }
+            });
+        },
+    );
 }

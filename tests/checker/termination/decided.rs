@@ -2,7 +2,7 @@
 
 use concord_checker::{Check, Checked};
 use concord_search::model::Verdict;
-use fuzzer::soak;
+use fuzzer::sized;
 use stateright::Model;
 
 use crate::{ENDLESS, Tree};
@@ -67,7 +67,7 @@ fn search_passes_after_all_examples_are_found() {
 fn open_property_keeps_a_search_going() {
     let check = || Check::new(Tree(LATE)).sometimes("large", |_, state| *state > 9);
     let mut checks = vec![check().always("early", |_, state| *state < LATE)];
-    if soak(false, true) {
+    if sized(false, true) {
         checks.extend([
             Check::new(Tree(LATE)),
             check().eventually("grows", |_, state| *state > 1),
@@ -108,7 +108,7 @@ fn assert_early_counts(children: u64, late: u64, expected: (usize, u64)) {
     let check =
         || Check::new(BoxedTree(children)).sometimes("late", move |_, state| **state == late);
     let mut checks = vec![check().threads(2)];
-    if soak(false, true) {
+    if sized(false, true) {
         checks.extend([
             check(),
             check().max_states(1 << 30),

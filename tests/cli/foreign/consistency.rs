@@ -119,7 +119,7 @@ fn call_reply_or_view_of_another_form_is_an_error() {
 #[test]
 fn counterexamples_of_a_level_can_be_rerun() {
     let project = project("b1 b2 | r", "'causal':'set'");
-    for store in &["eager", "drops"][..common::full(1, 2)] {
+    for store in &["eager", "drops"][..common::sized(1, 2)] {
         let variant = format!("store-broadcast-{store}");
         assert_ran(&project.check(&variant, &format!("--out {store}")), 1, &[]);
         let rerun = format!("rerun {store} --scenario scenario");

@@ -121,7 +121,7 @@ fn node_has_the_same_states_as_its_rust_twin() {
     twin.assert_holds();
     for variant in ["snapshot", "key", "durable"]
         .into_iter()
-        .take(common::full(1, usize::MAX))
+        .take(common::sized(1, usize::MAX))
     {
         let ran = Project::new(FAULTY).check(variant, "--format json --method search");
         let document = ran.document();

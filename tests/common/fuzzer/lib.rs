@@ -8,28 +8,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub use mutator::Mutator;
 
-/// Returns the size of a test: `small` by default, `full` if `CONCORD_FULL=1`, as in CI, and `long` if
-/// `CONCORD_SOAK=1`.
-pub fn sized<T>(small: T, full: T, long: T) -> T {
-    soak(if is_set("CONCORD_FULL") { full } else { small }, long)
-}
-
-/// Returns `long` if `CONCORD_SOAK=1`, and `short` otherwise. A test that takes seconds uses [`sized`] instead.
-pub fn soak<T>(short: T, long: T) -> T {
-    if is_set("CONCORD_SOAK") { long } else { short }
-}
-
-/// Returns `small` by default, and `large` in the full suite and in a soak.
-pub fn full<T>(small: T, large: T) -> T {
-    if sized(false, true, true) {
-        large
-    } else {
-        small
-    }
-}
-
-fn is_set(variable: &str) -> bool {
-    env::var_os(variable).is_some_and(|value| value == "1")
+/// Returns the size of a test: `small` by default, and `full` if `CONCORD_FULL=1`, as in `.ci/run slow`.
+pub fn sized<T>(small: T, full: T) -> T {
+    let is_full = env::var_os("CONCORD_FULL").is_some_and(|value| value == "1");
+    if is_full { full } else { small }
 }
 
 /// Returns the seed of random tests: `CONCORD_SEED`, or 1 by default.
@@ -59,7 +41,7 @@ impl Fuzzer {
     }
 
     /// Sets the number of inputs per sample and kind of mutation in the full suite. The default suite has a tenth of
-    /// them, and a soak a hundred times as many.
+    /// them.
     #[must_use]
     pub fn rounds(self, rounds: u64) -> Self {
         Fuzzer { rounds, ..self }
@@ -88,7 +70,7 @@ impl Fuzzer {
 
     fn fuzz(&self, parse: &mut dyn FnMut(&[u8]) -> bool) {
         let seed = seed();
-        let rounds = sized(self.rounds.div_ceil(10), self.rounds, 100 * self.rounds);
+        let rounds = sized(self.rounds.div_ceil(10), self.rounds);
         // An abort cannot be caught, so the seed is printed first.
         println!("CONCORD_SEED={seed}");
         let mut rejected = 0;

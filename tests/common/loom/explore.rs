@@ -17,7 +17,7 @@ pub fn scaled(minimum: u64, preemption_bound: Option<usize>) -> (u64, Option<usi
         return (minimum, preemption_bound);
     }
     let lower = preemption_bound.map_or(2, |bound| (bound - 1).clamp(1, 2));
-    fuzzer::full((10, Some(lower)), (minimum, preemption_bound))
+    fuzzer::sized((10, Some(lower)), (minimum, preemption_bound))
 }
 
 /// Runs every interleaving of `case` within the optional preemption bound, as [`scaled`], and returns their number.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::thread;
 
-use common::soak;
+use common::sized;
 use concord_counter::shell::{Counted, GroupCommit, Live};
 use concord_counter::{DataKey, Direction, Generation, PnCounters};
 use proptest::prelude::*;
@@ -129,7 +129,7 @@ fn reader_has_the_difference_that_its_value_clamps() {
 #[test]
 fn concurrent_increments_are_not_lost() {
     const THREADS: u64 = 8;
-    let times = soak(20_000, 2_000_000);
+    let times = sized(20_000, 80_000);
     let live = Live::new();
     let durable = Mutex::new(Vec::new());
     let write = |counted: &[Counted]| {

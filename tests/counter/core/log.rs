@@ -5,7 +5,7 @@
 use std::convert::Infallible;
 use std::ops::Range;
 
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_counter::transfer::Replay;
 use concord_counter::wal::{self, Checkpoint, Recovered, Wal};
 use fuzzer::Fuzzer;
@@ -207,7 +207,7 @@ fn records_survive_folds_and_moves_in_bounded_space() {
     let mut folding = None;
     let mut max_bytes = 0;
     let bytes = |payloads: &[Vec<u8>]| payloads.iter().map(|p| p.len() as u64 + 32).sum::<u64>();
-    for step in 0..soak(300, 10_000) {
+    for step in 0..sized(300, 1_200) {
         match (rng.random_range(0..12), folding) {
             (0, None) => folding = Some(wal.begin_fold().folded),
             (1..=3, Some(last)) => {

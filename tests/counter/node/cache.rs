@@ -91,7 +91,7 @@ fn requests_match_a_map_across_evictions_folds_merges_and_restarts() {
         let b = start(folder.path(), "b", cache, Some(&a));
         let mut requests = [a.requests(), b.requests()];
         let mut writer = a.counter().writer();
-        for _ in 0..sized(100, 400, 100_000) {
+        for _ in 0..sized(100, 400) {
             let key = format!(
                 "/{}/{}",
                 rng.random_range(0..10),
@@ -224,7 +224,7 @@ fn flushed_counts_survive_a_kill_across_evictions_and_checkpoints() {
         let mut requests = node.requests();
         let mut expected = [0; 300];
         let key = |number: usize| format!("{number}/{}", "x".repeat(400));
-        for round in 0..sized(2, 4, 200) {
+        for round in 0..sized(2, 4) {
             for _ in 0..rng.random_range(20..60) {
                 for _ in 0..10 {
                     let number = rng.random_range(0..expected.len());

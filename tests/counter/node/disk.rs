@@ -101,7 +101,7 @@ fn run(seeds: u64, flush: Flush) -> (Figures, Vec<String>) {
 
 #[test]
 fn acknowledged_increments_survive_power_loss() {
-    let seeds = sized(20, 100, 2_000);
+    let seeds = sized(20, 100);
     let (figures, losses) = run(seeds, Flush::Kept);
     assert!(losses.is_empty(), "{losses:#?}");
     // The run covered the hard cases.
@@ -113,6 +113,6 @@ fn acknowledged_increments_survive_power_loss() {
 
 #[test]
 fn a_disk_that_ignores_flushes_is_caught() {
-    let (_, losses) = run(sized(8, 20, 100), Flush::Ignored);
+    let (_, losses) = run(sized(8, 20), Flush::Ignored);
     assert!(!losses.is_empty());
 }

@@ -7,7 +7,7 @@ use std::thread::{scope, sleep};
 use std::time::Duration;
 
 use common::process::{again, next_line, say};
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_adapters::{CounterTables, Database, Durability, Offline, SharedCounter};
 use concord_counter::{Direction, Generation};
 use concord_merkle::driver::Backend;
@@ -106,7 +106,7 @@ fn kill_again_and_again(test: &str, threads: usize) {
     if let Ok(role) = env::var(ROLE) {
         return bump_until_killed(&role);
     }
-    let (kills, seed) = (soak(12, 200), seed());
+    let (kills, seed) = (sized(12, 48), seed());
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("killed.redb");

@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use common::{seed, sized, soak};
+use common::{seed, sized};
 use concord_adapters::integrity::verify;
 use concord_adapters::{
     CounterTables, Database, Durability, Error, Offline, OpenError, SharedCounter,
@@ -35,7 +35,7 @@ fn commits_survive_power_loss_during_appends_folds_and_recovery() {
     let mut commits = 0;
     let is_covered = |crashes: &Crashes, commits: usize| crashes.while_opening > 0 && commits > 100;
     // A background thread folds the log, so the coverage of a seed varies. Further seeds run until it suffices.
-    let required = seed()..seed() + sized(6, 30, 3_000);
+    let required = seed()..seed() + sized(6, 30);
     for seed in required.start..required.end + 100 {
         if !required.contains(&seed) && is_covered(&crashes, commits) {
             break;
@@ -89,7 +89,7 @@ fn commits_survive_power_loss_during_checkpoints() {
     let key = |number: usize| format!("{number}{}", "x".repeat(8000));
     let mut crashes = Crashes::default();
     let mut commits = 0;
-    for seed in seed()..seed() + soak(3, 300) {
+    for seed in seed()..seed() + sized(3, 12) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let open = |disk| Store::with_backend("simulated", disk);
         let mut acknowledged = [0; KEYS];

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use common::{full, seed, sized, soak};
+use common::{seed, sized};
 use concord_adapters::{CounterTables, Database, Durability, Offline, SharedCounter};
 use concord_counter::transfer::{Config, Version};
 use concord_counter::{Direction, Generation};
@@ -78,7 +78,7 @@ fn commits_of_any_size_are_read_after_restart_and_by_peers() {
 fn commits_are_atomic_under_power_loss() {
     const KEYS: usize = 100;
     let mut inside = 0;
-    for seed in seed()..seed() + sized(3, 15, 500) {
+    for seed in seed()..seed() + sized(3, 15) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let mut acknowledged = 0;
         let found = |counter: &SharedCounter, acknowledged| {
@@ -104,7 +104,7 @@ fn commits_are_atomic_under_power_loss() {
         let last = last.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         found(&on(last, rng), acknowledged);
     }
-    assert!(inside >= full(1, 15), "{inside} crashes within a commit");
+    assert!(inside >= sized(1, 15), "{inside} crashes within a commit");
 }
 
 /// Counts the bytes that are written.
@@ -137,7 +137,7 @@ impl StorageBackend for Metered {
 #[test]
 #[ignore = "long"]
 fn write_volume_of_a_fold_is_independent_of_stored_keys() {
-    let [few, many] = [300, soak(30_000, 1_000_000) as usize].map(|keys| {
+    let [few, many] = [300, sized(30_000, 120_000) as usize].map(|keys| {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed());
         let disk = Metered::default();
         let written = Arc::clone(&disk.1);

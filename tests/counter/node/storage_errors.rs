@@ -122,7 +122,7 @@ fn foreign_redb_file_is_rejected() {
 
 #[test]
 fn a_flipped_byte_is_reported_or_harmless() {
-    let seeds = sized(12, 60, 600);
+    let seeds = sized(12, 60);
     let (mut refused, mut harmless) = (0, 0);
     for closed in [true, false] {
         let (_folder, file, content, disk) = sample(closed);

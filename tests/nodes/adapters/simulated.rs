@@ -271,7 +271,7 @@ pub(crate) trait Records: Sized {
 /// keeps the page cache. Finally drops the cache, and checks every record that was acknowledged or read.
 pub(crate) fn check_failed_syncs<T: Records>() {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed());
-    let stride = sized(23, 5, 1);
+    let stride = sized(23, 5);
     for first in 0.. {
         if !survives::<T>(&[first], rng) {
             assert!(first > 8, "only {first} syncs");

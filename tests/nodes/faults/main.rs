@@ -7,8 +7,7 @@
 //! | variable | effect |
 //! |---|---|
 //! | `CONCORD_SEED` | the first seed |
-//! | `CONCORD_SOAK=1` | 200 schedules and 1,000 damages for each system |
-//! | `CONCORD_SEEDS` | another number of schedules or damages |
+//! | `CONCORD_SEEDS` | the number of schedules or damages for each system |
 //! | `CONCORD_BINARY` | the binary to test, instead of this build |
 //! | `CONCORD_TIMEOUT` | the seconds that nodes get to converge |
 
@@ -29,7 +28,7 @@ use std::time::Duration;
 use std::{env, thread};
 
 use common::served::PATIENCE;
-use common::{full, seed, sized, soak};
+use common::{seed, sized};
 
 use cluster::{Cluster, KILLS_IN_FOLDS};
 use schedule::{Fault, Magnitude, ROUNDS, Step};
@@ -51,8 +50,8 @@ fn timeout() -> Duration {
     variable("CONCORD_TIMEOUT").map_or(PATIENCE, Duration::from_secs)
 }
 
-fn seed_count(short: u64, long: u64) -> u64 {
-    variable("CONCORD_SEEDS").unwrap_or(soak(short, long))
+fn seed_count(default: u64) -> u64 {
+    variable("CONCORD_SEEDS").unwrap_or(default)
 }
 
 /// Calls `run` on each item, with up to [`MAX_CLUSTERS`] threads.
@@ -78,13 +77,13 @@ fn catch<T>(run: impl FnOnce() -> Outcome<T>) -> Outcome<T> {
 
 /// Returns the faults that every kind of node must go through.
 fn required_faults() -> BTreeSet<Fault> {
-    full([Fault::Kill].into(), Fault::ALL.into())
+    sized([Fault::Kill].into(), Fault::ALL.into())
 }
 
 /// Returns the magnitudes at which connections must break.
 fn required_magnitudes<S: System>() -> &'static [Magnitude] {
-    // Every read fetches all writes, so a backlog of hundreds is left to a soak.
-    let has_megabytes = sized(false, (1 << 20) / S::LARGE_PADDING < 100, true);
+    // Every read fetches all writes, so a backlog of hundreds would take too long.
+    let has_megabytes = sized(false, (1 << 20) / S::LARGE_PADDING < 100);
     &Magnitude::ALL[..if has_megabytes { 3 } else { 2 }]
 }
 
@@ -98,14 +97,14 @@ fn schedules<S: System>() -> Vec<(u64, Vec<Step>)> {
         faults.extend(steps.iter().filter_map(Step::fault));
         schedules.push((seed, steps));
         if faults.is_superset(&required_faults())
-            && schedules.len() as u64 >= seed_count(full(1, 3), 200)
+            && schedules.len() as u64 >= seed_count(sized(1, 3))
         {
             break;
         }
     }
-    // Large writes make every read slow, so only a soak adds random faults to a catch-up.
+    // Large writes make every read slow, so only the full size adds random faults to a catch-up.
     let catch_ups = (seed()..).take(schedules.len()).step_by(10).map(|seed| {
-        let steps = schedule::generate_catch_up(seed, required_magnitudes::<S>(), soak(0, ROUNDS));
+        let steps = schedule::generate_catch_up(seed, required_magnitudes::<S>(), sized(0, ROUNDS));
         (seed, steps)
     });
     catch_ups.chain(schedules).collect()

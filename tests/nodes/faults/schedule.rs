@@ -1,6 +1,6 @@
 //! Generates a sequence of writes and faults from a seed.
 
-use common::soak;
+use common::sized;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -34,7 +34,7 @@ impl Magnitude {
         let exponent: u32 = rng.random_range(match self {
             Self::Bytes => 0..10,
             Self::Kilobytes => 10..12,
-            Self::Megabytes => 20..soak(21, 22),
+            Self::Megabytes => 20..sized(21, 22),
         });
         rng.random_range(1 << exponent..2 << exponent)
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use common::{cases, full, sized};
+use common::{cases, sized};
 use concord_pullsync::chunk::{self, Kind, SizeError, Soc, SocError, kind, proximity, soc_address};
 use concord_pullsync::{Address, Batches, Real, Space};
 use data_encoding::HEXLOWER;
@@ -116,7 +116,7 @@ fn the_span_is_not_compared_with_the_payload() {
 /// Covers every number of blocks, and thus every size of zero-filled subtree.
 #[test]
 fn addresses_match_the_full_tree_hash() {
-    for block in (0..=64).step_by(full(16, 1)) {
+    for block in (0..=64).step_by(sized(16, 1)) {
         for length in [64 * block, 64 * block + 1, 64 * block + 33] {
             let data = with_span(7, &filled(length.min(4096)));
             let address = chunk::address(&data).expect("data");
@@ -142,7 +142,7 @@ fn trailing_zeros_do_not_change_the_address() {
 
 #[test]
 fn changing_any_content_byte_changes_the_address() {
-    for (length, step) in [(0, 1), (3, 1), (100, 1), (4096, sized(499, 37, 1))] {
+    for (length, step) in [(0, 1), (3, 1), (100, 1), (4096, sized(499, 37))] {
         let mut data = with_span(length as u64, &filled(length));
         let address = chunk::address(&data).expect("data").0;
         for at in (0..data.len()).step_by(step as usize) {

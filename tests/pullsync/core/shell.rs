@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Waker};
 use std::thread;
 
-use common::soak;
+use common::sized;
 use concord_pullsync::error::Reason;
 use concord_pullsync::message::Protocol;
 use concord_pullsync::shell::{self, Action, Event};
@@ -45,7 +45,7 @@ fn serve(
 
 #[test]
 fn every_cancelled_handler_terminates() {
-    let rounds = u32::try_from(soak(60, 100)).expect("fewer than may be pending");
+    let rounds = u32::try_from(sized(60, 100)).expect("fewer than may be pending");
     let (shell, driver) = node(2, 0);
     drop(driver);
     thread::scope(|scope| {
@@ -79,7 +79,7 @@ fn every_cancelled_handler_terminates() {
 #[test]
 fn close_ends_all_routines_and_rejects_new_ones() {
     let (shell, mut driver) = node(1, 0);
-    let each = u32::try_from(soak(8, 100)).expect("not many");
+    let each = u32::try_from(sized(8, 32)).expect("not many");
     thread::scope(|scope| {
         for peer in 1..=PEERS {
             for number in 0..each {

@@ -30,9 +30,9 @@ fn drawings_of_random_paths_agree_with_their_steps() {
     for subject in models() {
         let model = subject.state_space(None, Budget::Quick);
         let model = model.expect("it is a model").guarded();
-        for offset in 0..common::sized(1, 3, 100) {
+        for offset in 0..common::sized(1, 3) {
             let seed = first.wrapping_add(offset);
-            let walk = random_walk(&model, seed, common::full(8, 30));
+            let walk = random_walk(&model, seed, common::sized(8, 30));
             let wrong = disagreements(&walk.steps, &walk.explanation);
             let name = subject.name();
             assert!(wrong.is_empty(), "{name}, seed {seed}: {wrong:#?}");

@@ -127,7 +127,10 @@ fn every_subject_answers_no_more_calls_than_it_gets() {
         models!(catalog, Save, Split; 1),
     ];
     for [searched, walked] in all {
-        for run in [search(&searched, 1_000), walk(&walked, common::full(8, 30))] {
+        for run in [
+            search(&searched, 1_000),
+            walk(&walked, common::sized(8, 30)),
+        ] {
             assert_eq!(run.counterexamples, [], "{}", run.model);
             assert_eq!(verdict(&run, "answers"), Verdict::Reached, "{}", run.model);
         }

@@ -47,8 +47,8 @@ fn verdict(outcome: &Run, property: &str) -> Verdict {
 /// Checks the start of the search and some walks.
 fn assert_no_violation([searched, walked]: [Named; 2]) {
     for outcome in [
-        search(&searched, common::full(300, 10_000)),
-        walk(&walked, common::full(2, 30)),
+        search(&searched, common::sized(300, 10_000)),
+        walk(&walked, common::sized(2, 30)),
     ] {
         assert!(outcome.transitions > 10, "{}", outcome.model);
         assert_eq!(outcome.counterexamples, [], "{}", outcome.model);
@@ -238,19 +238,39 @@ macro_rules! assert_occur {
 
 #[test]
 #[ignore = "long"]
-fn every_documented_event_occurs() {
+fn every_documented_event_of_counter_occurs() {
     assert_occur!(counter, |view| view.nodes[1].values.values().any(|value| *value > 0),
         search: [Increment, Decrement, Crash, DiskLoss],
         walks: [Shutdown, PowerFailure, Restore, Copy, Damage, NetworkFault, Death]);
+}
+
+#[test]
+#[ignore = "long"]
+fn every_documented_event_of_causal_occurs() {
     assert_occur!(causal, |view| view.running().any(|node| !node.waiting.is_empty()),
         search: [Broadcast, NetworkFault],
         walks: [Shutdown, Crash, PowerFailure, DiskLoss, Restore, Copy, Damage, Death]);
+}
+
+#[test]
+#[ignore = "long"]
+fn every_documented_event_of_pullsync_occurs() {
     assert_occur!(pullsync, |view| view.running().any(|node| !node.waiting.is_empty() && !node.synced.is_empty()),
         search: [Upload, Delete, Crash, DiskLoss],
         walks: [Shutdown, PowerFailure, Restore, Damage, StoreError, NetworkFault, Death]);
+}
+
+#[test]
+#[ignore = "long"]
+fn every_documented_event_of_catalog_occurs() {
     assert_occur!(catalog, |view| view.running().any(|node| node.version() > 1 && node.routes().len() > 1),
         search: [Save, Split, Crash],
         walks: [Register, Restore, Damage, StoreError]);
+}
+
+#[test]
+#[ignore = "long"]
+fn every_documented_event_of_broadcast_occurs() {
     assert_occur!(broadcast, |view| view.nodes[0].dropped > 0 && !view.nodes[0].delivered.is_empty(),
         search: [Receive],
         walks: [Cancel]);

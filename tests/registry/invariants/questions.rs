@@ -100,7 +100,7 @@ fn connected_counters_read_what_their_disks_have() {
             .flat_map(|node| &node.values);
         !view.is_connected() || values.all(|(key, value)| u128::from(*value) == on_disks(key))
     });
-    let run = walk(&counter.models()[1], common::full(4, 60));
+    let run = walk(&counter.models()[1], common::sized(4, 60));
     assert_eq!(run.counterexamples, []);
     assert_eq!(run.sampled.expect("it has liveness").undecided, 0);
 }
@@ -266,7 +266,7 @@ fn command_takes_the_walks_of_a_question_once() {
 
 #[test]
 #[ignore = "long"]
-fn table_has_the_minimal_sets_of_faults_with_their_counterexamples() {
+fn table_has_the_minimal_sets_of_faults_with_their_counterexamples_at_full_size() {
     let counter = small_counter()
         .only_faults([Event::Shutdown, Event::Crash, Event::DiskLoss])
         .bound("replicas", 2)

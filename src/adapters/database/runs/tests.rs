@@ -63,7 +63,7 @@ fn writes() -> impl Strategy<Value = Vec<Record>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(fuzzer::full(3, 24)))]
+    #![proptest_config(ProptestConfig::with_cases(fuzzer::sized(3, 24)))]
 
     #[test]
     fn table_matches_btree_map(writes in prop::collection::vec((writes(), keys()), 1..80)) {

@@ -152,7 +152,7 @@ fn labels_and_values_are_whole_and_overlap_nothing() {
             .wrapping_add(1);
         (state >> 33) as usize % below
     };
-    for _ in 0..fuzzer::soak(100, 20_000) {
+    for _ in 0..fuzzer::sized(100, 400) {
         let (svg, expected) = random_diagram(&mut draw);
         assert_eq!(svg.matches(['ä', 'é', '漢']).count(), expected, "{svg}");
         let (_, size) = svg.split_once("viewBox='0 0 ").unwrap();

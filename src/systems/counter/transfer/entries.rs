@@ -424,7 +424,7 @@ pub(super) mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(fuzzer::full(24, 256)))]
+        #![proptest_config(ProptestConfig::with_cases(fuzzer::sized(24, 256)))]
 
         #[test]
         fn collecting_sorts_like_a_map(keys in prop::collection::vec("(a{6}|a{13}|)[a\\x00é]{0,3}", 0..40)) {

@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(fuzzer::full(8, 64)))]
+        #![proptest_config(ProptestConfig::with_cases(fuzzer::sized(8, 64)))]
 
         #[test]
         fn scan_visits_the_join_until_it_is_stopped(

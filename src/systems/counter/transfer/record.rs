@@ -204,7 +204,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(fuzzer::full(24, 256)))]
+        #![proptest_config(ProptestConfig::with_cases(fuzzer::sized(24, 256)))]
 
         #[test]
         fn replay_joins_records_in_any_order(first in reference(), second in reference()) {

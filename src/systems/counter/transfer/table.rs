@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(fuzzer::full(24, 256)))]
+        #![proptest_config(ProptestConfig::with_cases(fuzzer::sized(24, 256)))]
 
         #[test]
         fn lookup_finds_dense_and_sparse_keys(stored in reference(), wanted in reference(), step in 1..50_usize) {

@@ -30,7 +30,7 @@ impl IntervalSet {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(fuzzer::full(24, 256)))]
+    #![proptest_config(ProptestConfig::with_cases(fuzzer::sized(24, 256)))]
 
     #[test]
     fn large_sets_keep_their_invariants_and_match_the_list(

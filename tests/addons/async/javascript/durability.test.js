@@ -8,7 +8,7 @@ const { assertNoViolation, assertViolation, simulate } = require("./drivers.js")
 const powerLosses = { nodes: 2, calls: 4, crashes: 3, converges: false };
 const crashes = { ...powerLosses, power_loss: false };
 // Each simulation launches several processes, and `crashes.test.js` covers the same faults through the protocol.
-const long = { skip: !process.env.CONCORD_SOAK && "long" };
+const long = { skip: !process.env.CONCORD_FULL && "long" };
 
 test("a file that is rewritten in place is empty after a crash", long, () => {
   assertViolation(simulate("durable.js tickets in_place", crashes, 1000), /SyntaxError[^]*after (creating|truncating) ticket/);

@@ -9,7 +9,7 @@ POWER_LOSSES = {"calls": [["issue"] * 3, []], "crashes": 3, "converges": False}
 CRASHES = {**POWER_LOSSES, "power_loss": False}
 
 # Shrinking each finding takes seconds.
-pytestmark = pytest.mark.skipif(not os.environ.get("CONCORD_SOAK"), reason="long")
+pytestmark = pytest.mark.skipif(not os.environ.get("CONCORD_FULL"), reason="long")
 
 
 @pytest.mark.parametrize(

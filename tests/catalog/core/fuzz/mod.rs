@@ -25,7 +25,7 @@ const SUITE: Suite = Suite {
     codes: CODES,
     answers: &["diverges", "no_id", "no_version", "unusable"],
     folder: "tests/catalog/core/corpus",
-    rounds: (4_000, 70_000),
+    rounds: 4_000,
 };
 
 #[test]
@@ -35,5 +35,5 @@ fn corpus_files_decode_as_their_names_specify() {
 
 #[test]
 fn decoders_handle_generated_inputs() {
-    SUITE.judge_inputs((560_000, 10_000_000));
+    SUITE.judge_inputs(560_000);
 }

@@ -289,7 +289,7 @@ fn similar_keys(prefix: &[u8], count: usize, random: &mut ChaCha8Rng) -> Vec<Byt
 #[test]
 fn large_table_grows_and_shrinks_like_a_list() {
     let random = &mut ChaCha8Rng::seed_from_u64(seed());
-    for (prefix, count) in [(0, sized(500, 3_000, 10_000)), (1_775, 100), (5_000, 100)] {
+    for (prefix, count) in [(0, sized(500, 3_000)), (1_775, 100), (5_000, 100)] {
         let mut keys = similar_keys(&vec![b'p'; prefix], count, random);
         let mut twin = Twin::new(vec![route(1, "", None, 1)]);
         let mut table = RouteTable::new(twin.routes.clone()).unwrap();

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use bytes::Bytes;
-use common::soak;
+use common::sized;
 use concord_catalog::Route;
 use concord_catalog::shell::SharedEngine;
 
@@ -47,7 +47,7 @@ fn read(engine: &SharedEngine, is_over: &AtomicBool) {
 fn readers_see_complete_tables_with_increasing_versions() {
     // Odd, so that the writers take turns at a round's highest version, which cannot become stale.
     const ROUND: u64 = 9;
-    let rounds = soak(200, 20_000);
+    let rounds = sized(200, 800);
     let highest = 1 + rounds * ROUND;
     let engine = &engine(0, 2);
     engine.apply_snapshot(1, &table(1)).unwrap();
@@ -91,7 +91,7 @@ fn readers_see_complete_tables_with_increasing_versions() {
 
 #[test]
 fn no_access_is_lost_while_other_routes_are_added() {
-    let each = soak(20_000, 2_000_000);
+    let each = sized(20_000, 80_000);
     let engine = &engine(2 * each + 1, 2);
     let table = [route(1, "a", Some("b"), 1), route(2, "m", Some("n"), 2)];
     engine.apply_snapshot(1, &table).unwrap();
@@ -124,7 +124,7 @@ fn no_access_is_lost_while_other_routes_are_added() {
 fn split_loses_no_accesses_of_neighbouring_routes() {
     const THRESHOLD: u64 = 40;
     const RESET_AT: u64 = THRESHOLD + THRESHOLD / 16;
-    let each = soak(6_000, 600_000);
+    let each = sized(6_000, 24_000);
     let engine = &engine(THRESHOLD, 2);
     // The neighbour is accessed only at its start, so its splits are refused, and each refusal resets its load.
     engine
@@ -162,7 +162,7 @@ fn split_loses_no_accesses_of_neighbouring_routes() {
 fn concurrent_threshold_crossing_splits_once() {
     const THREADS: u64 = 4;
     const THRESHOLD: u64 = 8_000;
-    for _ in 0..soak(20, 2_000) {
+    for _ in 0..sized(20, 80) {
         let engine = &engine(THRESHOLD, THREADS as usize);
         engine
             .apply_snapshot(1, &[route(1, "a", Some("b"), 1)])

@@ -1,6 +1,6 @@
 //! Tests Base64 against the definition in spec 3.3.
 
-use common::{cases, full, sized};
+use common::{cases, sized};
 use concord_causal::replay::base64::{decode, encode, encoded_len};
 use proptest::prelude::*;
 
@@ -27,7 +27,7 @@ fn by_the_rules(text: &str) -> Option<Vec<u8>> {
 #[test]
 fn short_texts_decode_like_the_reference_decoder() {
     const ALPHABET: [char; 5] = ['B', '/', '=', '\n', '!'];
-    let longest = sized(6, 8, 9) as u32;
+    let longest = sized(6, 8) as u32;
     let mut decoded = 0;
     for length in 0..=longest {
         for number in 0..5_usize.pow(length) {
@@ -38,7 +38,7 @@ fn short_texts_decode_like_the_reference_decoder() {
             decoded += usize::from(found.is_some());
         }
     }
-    assert!(decoded > full(100, 1_000), "{decoded}");
+    assert!(decoded > sized(100, 1_000), "{decoded}");
 }
 
 #[test]

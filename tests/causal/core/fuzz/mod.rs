@@ -33,7 +33,7 @@ const SUITE: Suite = Suite {
     codes: CODES,
     answers: &["no_line", "no_base64"],
     folder: "tests/causal/core/corpus",
-    rounds: (1_100, 36_000),
+    rounds: 1_100,
 };
 
 #[test]
@@ -43,5 +43,5 @@ fn corpus_files_decode_as_their_names_specify() {
 
 #[test]
 fn decoders_handle_generated_inputs() {
-    SUITE.judge_inputs((300_000, 10_000_000));
+    SUITE.judge_inputs(300_000);
 }

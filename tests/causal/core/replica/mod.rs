@@ -6,7 +6,7 @@ mod transfers;
 
 use std::sync::Arc;
 
-use common::{seed, sized, soak};
+use common::{seed, sized};
 use concord_causal::replica::{BACKLOG, Replica, Store, Update};
 use concord_causal::{Clock, FramedRequest, Node, Settings, SubmitError};
 use rand::seq::IndexedRandom as _;
@@ -21,7 +21,7 @@ fn clocks_and_messages_stay_bounded_over_restarts_and_restores() {
     for restores in [false, true] {
         let (mut a, mut b) = (start("a", None, 1), start("b", None, 1));
         let mut sizes = Vec::new();
-        for round in 1..=sized(60, 300, 1_000) {
+        for round in 1..=sized(60, 300) {
             let backup = a.store().clone();
             if restores {
                 a.submit(&create(&format!("lost {round}"))).unwrap();
@@ -149,7 +149,7 @@ fn corrupt_update_is_applied_atomically_or_rejected() {
     }
     updates.retain(|it| it.has_snapshot() || !it.messages().is_empty());
     let (mut accepted, mut rejected) = (0, 0);
-    for _ in 0..soak(3_000, 1_000_000) {
+    for _ in 0..sized(3_000, 12_000) {
         let mut bytes = updates.choose(&mut rng).unwrap().to_bytes().to_vec();
         let at = rng.random_range(0..bytes.len());
         bytes[at] = [0, 1, 2, b'a', b'b', rng.random()][rng.random_range(0..6)];

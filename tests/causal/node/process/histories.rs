@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fs, thread};
 
-use common::{seed, soak};
+use common::{seed, sized};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -61,7 +61,7 @@ impl Session<'_> {
     fn run(&mut self, cluster: &Cluster, seed: u64) -> Node {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut node = cluster.ready(self.name);
-        for number in 1..soak(2, 30) * KILL_INTERVAL {
+        for number in 1..sized(2, 4) * KILL_INTERVAL {
             let user = *USERS.choose(&mut rng).unwrap();
             let mut reads = self
                 .records

@@ -16,7 +16,7 @@ use std::thread;
 
 use bytes::Bytes;
 use common::served::scrape;
-use common::{seed, soak};
+use common::{seed, sized};
 use concord::adapters::integrity::verify;
 use concord::systems::causal::orset::Pair;
 use concord::systems::causal::replay::strategy::Strategies;
@@ -84,9 +84,9 @@ fn acknowledged_operations_apply_exactly_once_under_faults() {
     let seed = seed();
     let cluster = Cluster::new(seed);
     let plan = Plan {
-        operations: soak(600, 12_000) / 3,
-        kills: soak(24, 300) / 3,
-        hits: soak(1, 10),
+        operations: sized(600, 1_200) / 3,
+        kills: sized(24, 48) / 3,
+        hits: sized(1, 2),
     };
     let (mut nodes, told) = let_clients_run(&cluster, plan, seed);
     cluster.links.values().for_each(Link::heal);

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_adapters::causal::{Directory as _, DurableReplica, Folder, Options, StoreError};
 use concord_adapters::integrity::{Event, OnDamage, VerifyError, verify};
 use concord_causal::Node;
@@ -142,7 +142,7 @@ fn damaged_sectors_never_lose_a_message_silently() {
     let journal = directory.content("journal.2").unwrap();
     let foreign = killed(30).0.content("journal.2").unwrap();
     let sectors = journal.len() / 512;
-    for round in 0..soak(100, 5_000) {
+    for round in 0..sized(100, 400) {
         let [to, from] = [(); 2].map(|()| 512 * rng.random_range(0..sectors));
         let damaged = changed(&directory, "journal.2", |file| match round % 4 {
             0 => file[to..to + 512].fill(0),

@@ -1,6 +1,6 @@
 //! The clients of replicas on a reordering network see a causally consistent set.
 
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_causal::replica::{Replica, Update};
 use concord_causal::{FramedRequest, Name, Node};
 use concord_logs::conformance::Conformance;
@@ -138,7 +138,7 @@ fn assert_conforms(seed: u64, elements: Elements) {
 
 #[test]
 fn histories_are_causally_consistent() {
-    for seed in (seed()..).take(soak(8, 2_000) as usize) {
+    for seed in (seed()..).take(sized(8, 32) as usize) {
         assert_conforms(seed, Elements::Distinct);
         assert_conforms(seed, Elements::Repeated);
     }

@@ -27,7 +27,7 @@ fn draw(key: impl Hash, end: u64) -> u64 {
 }
 
 fn seeds(count: u64) -> std::ops::Range<u64> {
-    0..fuzzer::sized(count / 6, count / 2, 50 * count)
+    0..fuzzer::sized(count / 6, count / 2)
 }
 
 /// A model whose properties and fairness are pseudo-random functions of the seed.

@@ -116,7 +116,7 @@ fn pass_reports_the_cut_transitions() {
 
 #[test]
 fn long_strongly_fair_cycle_is_built() {
-    let length = fuzzer::full(1_000, 20_000);
+    let length = fuzzer::sized(1_000, 20_000);
     let ring = plane(move |point| vec![go(point.0, point.0, at((point.0 + 1) % length))]);
     assert_eq!(
         ends(ring).strongly_fair(|_| true).run().steps("ends"),

@@ -8,7 +8,7 @@ mod store;
 use concord_logs::conformance::Conformance;
 use concord_logs::history::*;
 use concord_search::limits::{Limits, Stop};
-use fuzzer::soak;
+use fuzzer::sized;
 use serde_json::Value;
 
 use self::store::Store;
@@ -312,7 +312,7 @@ fn stores() -> impl Iterator<Item = Store> {
         (Model::Set, &["read", "read", "contains", "add", "remove"]),
     ];
     workloads.into_iter().flat_map(|(model, functions)| {
-        (0..soak(2, 100)).map(move |seed| Store {
+        (0..sized(2, 8)).map(move |seed| Store {
             model,
             functions,
             clients: 6,
@@ -375,7 +375,7 @@ fn stores_without_causal_delivery_are_refused() {
         check(&history, store.model, Level::EVENTUAL[0]).assert_conforms();
     }
     // A run need not read the updates that arrive out of order.
-    for workload in refused.chunks(soak(2, 100)) {
+    for workload in refused.chunks(sized(2, 8)) {
         let count = workload.iter().filter(|is_refused| **is_refused).count();
         println!("{count} of {} runs were refused", workload.len());
         assert!(2 * count >= workload.len(), "{refused:?}");

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use fuzzer::soak;
+use fuzzer::sized;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -55,7 +55,7 @@ fn has_bad_pattern(operations: &[Operation]) -> bool {
 
 #[test]
 fn registers_with_many_sessions_agree_with_the_bad_patterns() {
-    let histories = soak(6, 1_000);
+    let histories = sized(6, 24);
     let mut refused = 0;
     for seed in 0..histories {
         let store = Store {

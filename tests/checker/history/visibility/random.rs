@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fuzzer::soak;
+use fuzzer::sized;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -224,7 +224,7 @@ fn compare_with(
     level: Level,
     generate: fn(&mut Generator),
 ) -> BTreeMap<&'static str, u64> {
-    let histories = soak(150, 10_000);
+    let histories = sized(150, 600);
     let mut patterns = BTreeMap::new();
     let mut times = Vec::new();
     for seed in 0..histories {
@@ -330,7 +330,7 @@ fn eventual_key_value_stores_agree_with_the_oracle() {
 #[test]
 fn causal_consistency_implies_the_session_guarantees() {
     for model in [Model::Register, Model::Kv, Model::Set] {
-        for seed in 0..soak(150, 10_000) {
+        for seed in 0..sized(150, 600) {
             let mut generator = Generator::new(model, seed);
             generator.generate();
             let mut history = History::from_iter(generator.operations);

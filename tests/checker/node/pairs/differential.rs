@@ -6,7 +6,7 @@ use concord_node::pairs::NOT_INDUCTIVE;
 use concord_node::pairs::defects::{Defect, with as with_defect};
 use concord_search::proof::Method;
 use concord_search::proof::Proof;
-use fuzzer::{full, seed, soak};
+use fuzzer::{seed, sized};
 
 use super::is_violated;
 use super::random::{Case, Predicate, Reply, Spread, Timing};
@@ -63,7 +63,7 @@ fn widened(case: Case, proof: &Proof) -> Case {
 #[test]
 #[ignore = "long"]
 fn no_violated_random_node_is_proved() {
-    let (count, max_states) = soak((30, 1_000), (5_000, 30_000));
+    let (count, max_states) = sized((30, 1_000), (120, 4_000));
     let first = seed() * 1_000_000;
     println!("seed {}", seed());
     let mut tally = BTreeMap::<_, usize>::new();
@@ -154,8 +154,8 @@ fn every_supported_feature_has_a_proof() {
     for case in changes
         .map(gossip_with)
         .into_iter()
-        .skip(full(1, 0))
-        .step_by(full(4, 1))
+        .skip(sized(1, 0))
+        .step_by(sized(4, 1))
     {
         let checked = case.check().method(Method::Pairs).max_states(100).run();
         assert!(checked.holds(), "{case:?}: {checked}");
@@ -212,7 +212,7 @@ fn search_refutes_the_proofs_of_injected_bugs() {
             (case.spread, case.is_volatile) = (Spread::Turns, true)
         }),
     ];
-    for (defect, change) in defects.into_iter().take(full(2, usize::MAX)) {
+    for (defect, change) in defects.into_iter().take(sized(2, usize::MAX)) {
         let case = gossip_with(change);
         assert!(
             with_defect(Some(defect), || prove(case)).is_ok(),

@@ -235,7 +235,7 @@ fn command_selects_the_method() {
         "--timeout 600",
         "--bound replicas=3",
     ];
-    for flags in proving.into_iter().take(fuzzer::full(2, usize::MAX)) {
+    for flags in proving.into_iter().take(fuzzer::sized(2, usize::MAX)) {
         let proved = run(flags, 0);
         assert_eq!(proved["strategy"], "pairs", "{flags}");
         assert_eq!(proved["complete"], true);

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use common::proxy::Link;
 use common::served::{Node, until};
-use common::{seed, soak};
+use common::{seed, sized};
 use concord::advanced::Limits;
 use concord::history::{self, Eventual, History, Model, Operation};
 use concord::systems::counter::replay::replay;
@@ -276,19 +276,19 @@ fn acknowledged_increments_are_counted_exactly_once() {
     let seed = seed();
     println!("seed {seed}");
     let counts = [
-        (Fault::Kill, soak(4, 50)),
-        (Fault::Terminate, soak(2, 20)),
-        (Fault::LoseStore, soak(1, 5)),
-        (Fault::Restore, soak(1, 10)),
-        (Fault::Cut, soak(1, 5)),
+        (Fault::Kill, sized(4, 8)),
+        (Fault::Terminate, sized(2, 4)),
+        (Fault::LoseStore, sized(1, 2)),
+        (Fault::Restore, sized(1, 2)),
+        (Fault::Cut, sized(1, 2)),
     ];
-    let mut cluster = Cluster::new(soak(100, 1_000) as usize, seed);
+    let mut cluster = Cluster::new(sized(100, 200) as usize, seed);
     let faults = counts
         .iter()
         .flat_map(|(fault, count)| (0..*count).map(|_| *fault));
     let mut faults: Vec<Fault> = faults.collect();
     faults.shuffle(&mut cluster.rng);
-    let increments = soak(2_000, 100_000) / faults.len() as u64;
+    let increments = sized(2_000, 4_000) / faults.len() as u64;
     let between_upgrades = faults.len() / 4;
     for (index, fault) in (1..).zip(faults) {
         if cluster.previous.is_some() && index % between_upgrades == 0 && cluster.upgraded < 3 {

@@ -8,7 +8,7 @@ mod counter;
 mod fifo;
 mod proofs;
 
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_checker::engine::Walks;
 use concord_node::{Context, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
@@ -30,10 +30,10 @@ fn incarnation<N: Node>(context: &mut Context<N>) -> u64 {
     (0..6).fold(1, |number, _| 100 * number + context.choose(100) as u64)
 }
 
-/// Takes two walks, or many of mixed lengths in a soak, and asserts that each ends with a pass.
+/// Takes two walks, or at full size more of mixed lengths, and asserts that each ends with a pass.
 #[track_caller]
 fn assert_passes<N: Node>(nodes: Nodes<N>) {
-    let walks = soak(Walks::new(seed(), 2, 150), Walks::mixed(seed(), 200));
+    let walks = sized(Walks::new(seed(), 2, 150), Walks::mixed(seed(), 8));
     let checked = nodes.simulate(walks);
     assert_eq!(checked.error(), None, "seed {}", seed());
     let sampled = checked.sampled().unwrap();

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
 use common::damage::Kind;
-use common::seed;
+use common::{seed, sized};
 
 use crate::systems::{Causal, Counter, Pullsync, System};
 use crate::{catch, run_concurrently, seed_count};
@@ -113,7 +113,7 @@ fn run<S: System>(name: &str, preparations: &[Preparation], running: &[bool], co
 
 /// Runs the cases of small stores, and returns their number.
 fn run_small<S: System>() -> u64 {
-    let count = seed_count(8, 1000);
+    let count = seed_count(sized(8, 24));
     run::<S>(S::NAME, &SMALL, &[false, true], count);
     count
 }

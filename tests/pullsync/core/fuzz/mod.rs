@@ -31,7 +31,7 @@ const SUITE: Suite = Suite {
     codes: CODES,
     answers: &[],
     folder: "tests/pullsync/core/corpus",
-    rounds: (1_000, 57_000),
+    rounds: 1_000,
 };
 
 #[test]
@@ -41,5 +41,5 @@ fn corpus_files_decode_as_their_names_specify() {
 
 #[test]
 fn decoders_handle_generated_inputs() {
-    SUITE.judge_inputs((150_000, 10_000_000));
+    SUITE.judge_inputs(150_000);
 }

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use common::proxy::{Faults, Link, Proxy};
 use common::served::{Node, scrape, until};
-use common::{seed, soak};
+use common::{seed, sized};
 use concord::adapters::causal::write_certificates;
 use concord::adapters::pullsync::ChunkStore;
 use concord::systems::pullsync::limits::{BINS, MAX};
@@ -241,7 +241,7 @@ fn chunks_arrive_exactly_once_under_cuts_kills_and_cancels() {
     let seed = seed();
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let kills = 20;
-    let count = soak(1_000, 10_000);
+    let count = sized(1_000, 2_000);
     let home = Home::new();
     let (mut source, listen) = home.source();
     let (faults, cuts) = (Faults::new(seed), Arc::new(AtomicU64::new(0)));
@@ -332,8 +332,8 @@ fn peaks(count: u64) -> [u64; 2] {
 #[cfg(target_os = "linux")]
 #[test]
 #[ignore = "long"]
-fn memory_does_not_grow_with_the_number_of_chunks() {
-    let count = soak(1_000, 2_000);
+fn memory_does_not_grow_with_the_number_of_chunks_at_full_size() {
+    let count = 1_000;
     let [few, many] = [count, 10 * count].map(peaks);
     println!(
         "pair: peak memory in KiB of source and puller: {few:?} with {count} chunks, {many:?} with 10 times as many"

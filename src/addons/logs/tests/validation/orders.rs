@@ -1,6 +1,6 @@
 //! Tests partially ordered logs against an oracle that tries every permutation of their lines.
 
-use fuzzer::soak;
+use fuzzer::sized;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -71,7 +71,7 @@ const RULES: &str = "
 /// Asserts that the breadth-first and depth-first searches agree with the oracle on random logs. `write` returns the
 /// text of a log and its happens-before relation.
 fn agree(head: &str, write: impl Fn(&mut Vec<Value>, &mut ChaCha8Rng) -> (String, Vec<Vec<bool>>)) {
-    let seeds = soak(200, 6_000);
+    let seeds = sized(200, 800);
     let mut verdicts = [0; 2];
     for seed in 0..seeds {
         let mut random = ChaCha8Rng::seed_from_u64(seed);

@@ -140,7 +140,7 @@ fn trimming_needs_no_walk_after_restarts_a_fork_or_a_merge() {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: fuzzer::sized(200, 1_000, 100_000),
+        cases: fuzzer::sized(200, 1_000),
         rng_seed: RngSeed::Fixed(fuzzer::seed()),
         ..ProptestConfig::default()
     })]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use common::soak;
+use common::sized;
 use concord_causal as causal;
 use concord_causal::replica::{Replica, Store, Update};
 use concord_causal::{FramedRequest, Group, Name, Settings};
@@ -139,7 +139,7 @@ fn all_messages_are_delivered_in_causal_order() {
         Case::new(Ring, &[1, 1, 0, 0, 0], 1),
         Case::new(Line, &[1, 1, 1, 1, 0], 0),
     ];
-    for case in soak(short, long) {
+    for case in sized(short, long) {
         assert_proved(case, members(case, Order::Causal), RESTRICTIONS);
     }
 }

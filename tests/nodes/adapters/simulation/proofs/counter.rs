@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use common::soak;
+use common::sized;
 use concord_counter::transfer::{Config, Message, Origin, Reply};
 use concord_counter::{Direction, Generation};
 use concord_node::{Context, Node, Nodes};
@@ -185,7 +185,7 @@ fn counters_reach_the_sum_despite_reconnections() {
         Case::new(Line, &[1, 0, 1, 0, 1], 0),
         Case::new(Ring, &[1, 0, 1, 0, 0], 1),
     ];
-    for case in soak(short, long) {
+    for case in sized(short, long) {
         assert_proved(case, counters(case, true, false), RESTRICTIONS);
     }
 }
@@ -197,7 +197,7 @@ fn counters_reach_the_sum_over_stable_connections() {
         Case::new(Line, &[1, 1, 0, 1, 1], 0),
         Case::new(Mesh, &[1, 0, 0, 0, 0], 0),
     ];
-    for case in soak(short, long) {
+    for case in sized(short, long) {
         let restrictions = [RESTRICTIONS, &["no reconnections"]].concat();
         assert_proved(case, counters(case, false, false), &restrictions);
     }

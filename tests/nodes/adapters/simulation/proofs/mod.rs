@@ -1,6 +1,6 @@
 //! Proves both cores by the pair invariant, for any number of losses, duplicates and partitions.
 //!
-//! A core keeps state for each neighbor, so each further neighbor multiplies a node's local states. The soak therefore
+//! A core keeps state for each neighbor, so each further neighbor multiplies a node's local states. The full size therefore
 //! trades links for writers. No proof covers data losses, after which a node needs a random incarnation.
 
 mod causal;
@@ -8,7 +8,7 @@ mod counter;
 
 use std::time::Duration;
 
-use common::soak;
+use common::sized;
 use concord_checker::{Check, Checked};
 use concord_node::{Model, Node, Nodes, Scenario};
 use concord_search::model::Verdict;
@@ -67,7 +67,7 @@ impl Case {
 
 fn run(check: Check<Model>, method: Method) -> Checked<Model> {
     let check = check.method(method).threads(1).fail_fast();
-    let timeout = Duration::from_secs(soak(120, 3_600));
+    let timeout = Duration::from_secs(sized(120, 480));
     check.memory(4 << 30).timeout(timeout).run()
 }
 

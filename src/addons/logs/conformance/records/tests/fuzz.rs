@@ -99,7 +99,7 @@ fn mutate(log: &mut Vec<u8>, random: &mut ChaCha8Rng) {
 fn mutated_logs_end_with_a_result_and_never_panic() {
     for (name, sample, _) in SAMPLES {
         let (formats, mut intact) = ([format(name), format("auto")], 0);
-        let seeds = fuzzer::sized(100, 1_000, 200_000);
+        let seeds = fuzzer::sized(100, 1_000);
         for seed in 0..seeds {
             let mut random = ChaCha8Rng::seed_from_u64(seed);
             let mut log = sample.as_bytes().to_vec();
@@ -118,7 +118,7 @@ fn mutated_logs_end_with_a_result_and_never_panic() {
         }
         // Both the errors and the code behind the syntax checks are reached.
         // A regular expression skips most damage, so few mutations may all leave the log readable.
-        let most = fuzzer::full(seeds, seeds - 1);
+        let most = fuzzer::sized(seeds, seeds - 1);
         assert!((1..=most).contains(&intact), "{name}: {intact}");
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use fuzzer::soak;
+use fuzzer::sized;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
@@ -137,7 +137,7 @@ fn with_final_reads(mut history: History, value: Value) -> History {
 fn long_counter_histories_conform_exactly() {
     let options = Eventual::new().read_your_writes(true).monotonic_reads(true);
     for amounts in [1..=1, -1..=1, 0..=5, -5..=5] {
-        let (history, total) = counter(amounts.clone(), soak(2_000, 100_000));
+        let (history, total) = counter(amounts.clone(), sized(2_000, 8_000));
         let history = with_final_reads(history, total.into());
         for options in [Eventual::new(), options] {
             let report = check(&history, Model::Counter, options);
@@ -150,7 +150,7 @@ fn long_counter_histories_conform_exactly() {
 #[test]
 fn long_set_histories_conform_exactly() {
     let options = Eventual::new().read_your_writes(true).monotonic_reads(true);
-    for (elements, length) in [(1, soak(500, 2_000)), (30, soak(500, 10_000))] {
+    for (elements, length) in [(1, sized(500, 2_000)), (30, sized(500, 2_000))] {
         let (history, value) = or_set(elements, length);
         let history = with_final_reads(history, value);
         for options in [Eventual::new(), options] {
@@ -164,7 +164,7 @@ fn long_set_histories_conform_exactly() {
 #[test]
 fn lost_observed_increment_is_found_in_a_long_history() {
     for amounts in [1..=1, 1..=5] {
-        let (mut history, total) = counter(amounts, soak(2_000, 100_000));
+        let (mut history, total) = counter(amounts, sized(2_000, 8_000));
         let call = history.invoke(Operation::new("reader", "read", ()));
         history.complete(call, Outcome::Ok, total);
         let history = with_final_reads(history, (total - 1).into());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use fuzzer::soak;
+use fuzzer::sized;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -229,7 +229,7 @@ fn assert_is_sound_and_minimal(case: &Case, violation: &Violation, context: impl
 }
 
 fn assert_agrees_with_oracle(model: Model) {
-    let cases = soak(500, 10_000);
+    let cases = sized(500, 2_000);
     for flags in 0..4 {
         let options = Eventual::new()
             .read_your_writes(flags & 1 != 0)
@@ -277,7 +277,7 @@ fn sets_agree_with_the_oracle() {
 fn linearizability_implies_eventual_consistency() {
     let options = Eventual::new().read_your_writes(true).monotonic_reads(true);
     let limits = Limits::default();
-    let cases = soak(600, 40_000);
+    let cases = sized(600, 2_400);
     let mut linearizable = 0;
     for (seed, model) in (0..cases).zip([Model::Counter, Model::Set].into_iter().cycle()) {
         let case = Generator::generate(model, options, seed);

@@ -146,7 +146,7 @@ fn model(kind: Type) -> Model {
 fn histories_of_correct_replicas_conform() {
     use Type::{AddWins, Counter, LastWriterWins, RemoveWins, TwoPhase};
     for kind in [Counter, AddWins, RemoveWins, TwoPhase, LastWriterWins] {
-        for seed in 0..fuzzer::full(40, 400) {
+        for seed in 0..fuzzer::sized(40, 400) {
             let options = Eventual::new()
                 .read_your_writes(seed % 4 != 0)
                 .monotonic_reads(seed % 3 != 0);
