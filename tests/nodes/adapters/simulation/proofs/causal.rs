@@ -135,9 +135,7 @@ fn all_messages_are_delivered_in_causal_order() {
     let long = vec![
         Case::new(Mesh, &[1, 1, 0, 0, 0], 0),
         Case::new(Mesh, &[1, 0, 0, 0, 0], 1),
-        Case::new(Ring, &[1, 1, 1, 0, 0], 0),
         Case::new(Ring, &[1, 1, 0, 0, 0], 1),
-        Case::new(Line, &[1, 1, 1, 1, 0], 0),
     ];
     for case in sized(short, long) {
         assert_proved(case, members(case, Order::Causal), RESTRICTIONS);

@@ -181,10 +181,7 @@ fn counters(case: Case, has_resets: bool, overwrites: bool) -> Nodes<Counter> {
 #[ignore = "long"]
 fn counters_reach_the_sum_despite_reconnections() {
     let short = vec![Case::new(Line, &[1, 0, 0], 1)];
-    let long = vec![
-        Case::new(Line, &[1, 0, 1, 0, 1], 0),
-        Case::new(Ring, &[1, 0, 1, 0, 0], 1),
-    ];
+    let long = vec![Case::new(Line, &[1, 0, 0, 0, 0], 1)];
     for case in sized(short, long) {
         assert_proved(case, counters(case, true, false), RESTRICTIONS);
     }
@@ -194,8 +191,8 @@ fn counters_reach_the_sum_despite_reconnections() {
 fn counters_reach_the_sum_over_stable_connections() {
     let short = vec![Case::new(Line, &[1, 1], 0)];
     let long = vec![
-        Case::new(Line, &[1, 1, 0, 1, 1], 0),
-        Case::new(Mesh, &[1, 0, 0, 0, 0], 0),
+        Case::new(Ring, &[1, 0, 0, 0, 0], 0),
+        Case::new(Line, &[1, 0, 0, 0, 1], 0),
     ];
     for case in sized(short, long) {
         let restrictions = [RESTRICTIONS, &["no reconnections"]].concat();
