@@ -14,7 +14,7 @@ use concord_counter::{Direction, Generation};
 use concord_node::{Context, Node, Nodes};
 use serde::{Deserialize, Serialize};
 
-use super::Topology::{self, Line, Mesh, Ring};
+use super::Topology::{self, Line, Ring};
 use super::{Case, assert_proved, assert_refuted};
 use crate::NAMES;
 use crate::counter::host::{Host, Table};
