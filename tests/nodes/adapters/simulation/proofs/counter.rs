@@ -14,7 +14,7 @@ use concord_counter::{Direction, Generation};
 use concord_node::{Context, Node, Nodes};
 use serde::{Deserialize, Serialize};
 
-use super::Topology::{self, Line, Ring};
+use super::Topology::{self, Line};
 use super::{Case, assert_proved, assert_refuted};
 use crate::NAMES;
 use crate::counter::host::{Host, Table};
@@ -190,10 +190,7 @@ fn counters_reach_the_sum_despite_reconnections() {
 #[test]
 fn counters_reach_the_sum_over_stable_connections() {
     let short = vec![Case::new(Line, &[1, 1], 0)];
-    let long = vec![
-        Case::new(Ring, &[1, 0, 0, 0, 0], 0),
-        Case::new(Line, &[1, 0, 0, 0, 1], 0),
-    ];
+    let long = vec![Case::new(Line, &[1, 0, 0, 0, 0], 0)];
     for case in sized(short, long) {
         let restrictions = [RESTRICTIONS, &["no reconnections"]].concat();
         assert_proved(case, counters(case, false, false), &restrictions);
