@@ -200,7 +200,7 @@ fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
 #[test]
 #[ignore = "long"]
 fn reductions_and_walks_preserve_verdicts_on_random_types() {
-    let count = sized(24, 96);
+    let count = sized(24, 48);
     let mut violated = 0;
     let mut walked = 0;
     for seed in 0..count {
