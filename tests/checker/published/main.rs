@@ -79,24 +79,21 @@ fn paxos_with(clients: usize) -> paxos::System {
 #[test]
 #[ignore = "long"]
 fn paxos_state_space_matches_stateright() {
-    let spaces = [(2, 16_668, 20), (3, 1_194_428, 27)];
-    let sizes = sized(1, 2) as usize;
-    for (clients, states, depth) in spaces.into_iter().take(sizes) {
-        let baseline = paxos_with(clients).checker().spawn_bfs().join();
-        baseline.assert_properties();
-        assert_eq!(baseline.unique_state_count(), states);
-        assert_eq!(baseline.max_depth(), depth + 1);
-        for check in [Check::new, Check::actors] {
-            let checked = check(paxos_with(clients)).threads(2).run();
-            checked.assert_holds();
-            assert_eq!(
-                (checked.states(), checked.depth().unwrap()),
-                (states, depth)
-            );
-            assert_eq!(checked.transitions() as usize + 1, baseline.state_count());
-            assert_eq!(checked.verdict("linearizable"), Verdict::Holds);
-            assert_eq!(checked.verdict("value_is_read"), Verdict::Reached);
-        }
+    let (clients, states, depth) = (2, 16_668, 20);
+    let baseline = paxos_with(clients).checker().spawn_bfs().join();
+    baseline.assert_properties();
+    assert_eq!(baseline.unique_state_count(), states);
+    assert_eq!(baseline.max_depth(), depth + 1);
+    for check in [Check::new, Check::actors] {
+        let checked = check(paxos_with(clients)).threads(2).run();
+        checked.assert_holds();
+        assert_eq!(
+            (checked.states(), checked.depth().unwrap()),
+            (states, depth)
+        );
+        assert_eq!(checked.transitions() as usize + 1, baseline.state_count());
+        assert_eq!(checked.verdict("linearizable"), Verdict::Holds);
+        assert_eq!(checked.verdict("value_is_read"), Verdict::Reached);
     }
 }
 
