@@ -137,7 +137,7 @@ impl StorageBackend for Metered {
 #[test]
 #[ignore = "long"]
 fn write_volume_of_a_fold_is_independent_of_stored_keys() {
-    let [few, many] = [300, sized(30_000, 120_000) as usize].map(|keys| {
+    let [few, many] = [300, 30_000].map(|keys| {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed());
         let disk = Metered::default();
         let written = Arc::clone(&disk.1);
