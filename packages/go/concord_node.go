@@ -574,6 +574,8 @@ func (n *Node[D, V]) runHandler(handler func() error) error {
 	// A step that has failed, or has lacked a choice, may have left work that it had no chance to end.
 	goroutines, timers := runtime.NumGoroutine(), n.realTimers.pending
 	err := n.realTimers.record(func() error {
+		// A fresh time slice keeps the scheduler from running a new goroutine to its end during a short handler.
+		runtime.Gosched()
 		err := handler()
 		// This precedes the update of the profile, during which a goroutine could do its work and end.
 		if err == nil && runtime.NumGoroutine() > goroutines && !n.goroutinesEnd(goroutines) {
@@ -620,8 +622,11 @@ func (n *Node[D, V]) goroutinesEnd(count int) bool {
 		text, _ := json.Marshal([]any{n.snapshot(), n.sends, n.replies})
 		return string(text)
 	}
+	if unstartedGoroutine.MatchString(goroutineStacks()) {
+		return false
+	}
 	before := data()
-	return !unstartedGoroutine.MatchString(goroutineStacks()) && yieldUntil(count) && data() == before
+	return yieldUntil(count) && data() == before
 }
 
 // yieldUntil lets other goroutines run, and returns whether at most count are left.
