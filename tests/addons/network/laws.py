@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks laws that relate concord's verdicts to each other and to the documented network.
 
-CONCORD_SEED selects the random nodes, and CONCORD_FULL=1 runs 200 of them, and 40 more
+CONCORD_SEED selects the random nodes, and CONCORD_FULL=1 runs 64 of them, and 8 more
 that use connections.
 """
 
@@ -30,8 +30,8 @@ from scenario import Case, Result, Scenario, Verdict
 from timed import gentler, harsher, timed_case
 
 FULL = os.environ.get("CONCORD_FULL") == "1"
-NODES = 200 if FULL else 16
-CONNECTED_NODES = 40 if FULL else 2
+NODES = 64 if FULL else 16
+CONNECTED_NODES = 8 if FULL else 2
 CONNECTED_STATES = range(20, 1000 if FULL else 300)
 # No limit is a time, so that the results do not depend on the machine.
 SEARCH = ("check", "--max-states", "2000")

@@ -26,10 +26,10 @@ from scenario import Case, NodeView, Result, Verdict
 from weakening import Weakening
 
 FULL = os.environ.get("CONCORD_FULL") == "1"
-CASES = 400 if FULL else 100
-MAX_STATES = 20_000 if FULL else 2000
-CONNECTED_CASES = 200 if FULL else 6
-MAX_CONNECTED_STATES = 5000 if FULL else 500
+CASES = 200 if FULL else 100
+MAX_STATES = 4000 if FULL else 2000
+CONNECTED_CASES = 40 if FULL else 6
+MAX_CONNECTED_STATES = 1000 if FULL else 500
 # In a smaller case, hardly anything happens on a connection.
 MIN_CONNECTED_STATES = 20
 

@@ -25,10 +25,10 @@ def test_crash_inside_a_step_reveals_the_bug(tools: Tools, bug: str, evidence: s
 
 
 def test_reader_that_accepts_one_prefix_is_no_fix(tools: Tools) -> None:
-    report = tools.simulate("tickets.py --no-framing", CRASHES, "--out=found", code=VIOLATED)
+    report = tools.simulate("tickets.py --no-framing", CRASHES, "--out=crashes", code=VIOLATED)
     assert "after 6 of 9 bytes" not in report
     options = tools.options("tickets.py --one-prefix", CRASHES)
-    tools.run(tools.concord, "rerun", *options, "found", "--expect=holds", code=VIOLATED)
+    tools.run(tools.concord, "rerun", *options, "crashes", "--expect=holds", code=VIOLATED)
 
 
 def test_power_loss_reveals_a_rename_without_a_sync(tools: Tools) -> None:
