@@ -59,6 +59,8 @@ if FULL:
         for fault in ("", "crash during ", "data loss during ")
         for step in ("accept", "connected", "data", "end", "reset", "learning", "hang up")
     }
+    # These three need hundreds of cases.
+    REQUIRED -= {"crash during hang up", "data loss during end", "data loss during hang up"}
     REQUIRED |= {"queue drop", "queue drop as a loss", "learning as a loss"}
 
 
