@@ -79,7 +79,9 @@ fn paxos_with(clients: usize) -> paxos::System {
 #[test]
 #[ignore = "long"]
 fn paxos_state_space_matches_stateright() {
-    let (clients, states, depth) = (2, 16_668, 20);
+    let clients = 2;
+    let states = 16_668;
+    let depth = 20;
     let baseline = paxos_with(clients).checker().spawn_bfs().join();
     baseline.assert_properties();
     assert_eq!(baseline.unique_state_count(), states);
