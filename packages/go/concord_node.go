@@ -571,11 +571,12 @@ func (n *Node[D, V]) runHandler(handler func() error) error {
 	if n.earlierWork != "" {
 		refuseWork(n.earlierWork+" was started before Run", "remove it")
 	}
+	// A fresh time slice keeps the scheduler from running a new goroutine to its end during a short handler.
+	// The count follows, because an earlier goroutine can end here.
+	runtime.Gosched()
 	// A step that has failed, or has lacked a choice, may have left work that it had no chance to end.
 	goroutines, timers := runtime.NumGoroutine(), n.realTimers.pending
 	err := n.realTimers.record(func() error {
-		// A fresh time slice keeps the scheduler from running a new goroutine to its end during a short handler.
-		runtime.Gosched()
 		err := handler()
 		// This precedes the update of the profile, during which a goroutine could do its work and end.
 		if err == nil && runtime.NumGoroutine() > goroutines && !n.goroutinesEnd(goroutines) {
