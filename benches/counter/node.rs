@@ -3,10 +3,10 @@
 use std::hint::black_box;
 use std::time::Duration;
 
-use concord_counter::process::{Flush, Incoming, MemoryStore, Options, Process, SyncPolicy};
+use concord_counter::process::{CommitMode, Incoming, MemoryStore, Options, Process, SyncPolicy};
 use concord_counter::shell::Live;
 use concord_counter::transfer::{Config, Entries, Message, Origin, Reply, Version};
-use concord_counter::{DataKey, Direction, Generation};
+use concord_counter::{Direction, Generation};
 use support::rounds::timed;
 
 use super::workload::Counters;
@@ -31,10 +31,7 @@ impl Node {
     /// Makes the calls of a Redis client's `INCR` or `DECR`.
     #[inline]
     pub(crate) fn count(&mut self, direction: Direction, key: &str) {
-        if black_box(self.0.staging.try_add_and_read((direction, key), 1)).is_none() {
-            let sum = (direction, DataKey::new(key));
-            self.0.stage(&sum, 1).expect(RUNNING);
-        }
+        black_box(Process::count(&mut self.0, direction, key, 1).expect(RUNNING));
     }
 
     pub(crate) fn publish(&mut self) {
@@ -101,7 +98,7 @@ impl Counters for Node {
     }
 
     fn commit(&mut self) {
-        self.0.commit(&[], Flush::Written).expect(RUNNING);
+        self.0.commit(&[], CommitMode::Written).expect(RUNNING);
     }
 
     fn merge(&mut self, keys: &[String], total: u64) -> Duration {

@@ -5,12 +5,12 @@
 use std::sync::Arc;
 
 use concord_base::map::SortedMap;
-use concord_counter::process::{Budget, Flush, Incoming, MemoryStore, Options, Process};
+use concord_counter::Direction;
+use concord_counter::process::{Budget, CommitMode, Incoming, MemoryStore, Options, Process};
 use concord_counter::shell::Live;
 use concord_counter::transfer::{
     Config, Entries, Incarnation, Message, Origin, Replica, Reply, Version,
 };
-use concord_counter::{DataKey, Direction};
 use serde::Serialize;
 
 pub(crate) const RUNS: &str = "a store in memory does not fail, and no generation has two writers";
@@ -43,10 +43,8 @@ pub(crate) fn count(
     key: &str,
     amount: u64,
 ) {
-    let sum = (direction, DataKey::new(key));
-    process.admit(&sum, amount).expect("the amount fits");
-    process.stage(&sum, amount).expect(RUNS);
-    process.commit(&[], Flush::Synced).expect(RUNS);
+    Process::count(&mut *process, direction, key, amount).expect("the amount fits");
+    process.commit(&[], CommitMode::Synced).expect(RUNS);
 }
 
 pub(crate) fn receive(

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use concord_base::map::SortedMap;
-use concord_counter::process::{Budget, Flush, Incoming, MemoryStore, Options, Process};
+use concord_counter::process::{Budget, CommitMode, Incoming, MemoryStore, Options, Process};
 use concord_counter::shell::Live;
 use concord_counter::transfer::{Config, Entries, Incarnation, Message, Origin, Reply, Version};
 use concord_counter::{DataKey, Direction, Generation};
@@ -145,10 +145,8 @@ impl Driver for Counter {
 
     fn operate(&mut self, at: usize, net: &mut Network<Self>) -> bool {
         let process = &mut self.hosts[at].process;
-        process
-            .stage(&(Direction::Incr, self.key.clone()), 1)
-            .expect(RUNS);
-        process.commit(&[], Flush::Synced).expect(RUNS);
+        Process::count(&mut *process, Direction::Incr, self.key.as_str(), 1).expect(RUNS);
+        process.commit(&[], CommitMode::Synced).expect(RUNS);
         process.publish_slice().expect(RUNS);
         self.increments += 1;
         self.flush(at, net);

@@ -4,7 +4,7 @@ use std::ops::{ControlFlow, Deref, DerefMut};
 use std::sync::Arc;
 
 use concord_counter::process::{
-    self, Flush, Incoming, Options, Process, Staging, Store as _, SyncPolicy,
+    self, CommitMode, Incoming, Options, Process, Staging, Store as _, SyncPolicy,
 };
 use concord_counter::shell::{Counted, Live};
 use concord_counter::transfer::{Cache, Entries, Incarnation, Message, Origin, Sweep, Table as _};
@@ -171,16 +171,17 @@ impl Node {
         is_observed.then(|| &mut *self.clients)
     }
 
-    /// Makes the calls of a client's request.
+    /// Counts for a client, and checks the result against the references.
     pub(super) fn count(&mut self, key: usize, direction: Direction) -> Outcome {
         let amount = self.deployment.amount(key, self.counts);
         self.counts += 1;
         self.requested[key][direction as usize] += u128::from(amount);
         let path = path(key);
-        let is_admitted = match self.stage_count(direction, path, amount) {
-            Err(process::Error::Overflow) => false,
-            staged => staged.map(|()| true)?,
+        let receipt = match Process::count(&mut self.process.0, direction, path, amount) {
+            Err(process::Error::Overflow) => None,
+            counted => Some(counted?),
         };
+        let is_admitted = receipt.is_some();
         if !is_admitted {
             story::outcome(&format_args!(
                 "but the count of /{path} is refused as an overflow"
@@ -202,40 +203,19 @@ impl Node {
         if is_admitted && amount > 0 {
             self.check_total(direction, path)?;
         }
-        if let Some(sums) = self.cached_sums(path) {
+        // A Redis client gets the sums of the receipt, and a later read gets those of the cache.
+        let replied = receipt.and_then(|receipt| receipt.sums);
+        for sums in [replied, self.cached_sums(path)].into_iter().flatten() {
             self.check_sums(path, sums)?;
         }
-        if !self.staging.needs_commit() {
+        if !receipt.is_some_and(|receipt| receipt.needs_commit) {
             Ok(())
         } else if self.deployment.audience.is_observed {
             // The view shows every committed count, so the sync that precedes the answers cannot wait.
             self.flush()
         } else {
-            self.commit_with(&[], Flush::Written)
+            self.commit_with(&[], CommitMode::Written)
         }
-    }
-
-    fn stage_count(
-        &mut self,
-        direction: Direction,
-        path: &str,
-        amount: u64,
-    ) -> process::Result<(), Store> {
-        let process = &mut self.process.0;
-        let is_staged = match self.counts % 5 {
-            0 | 1 => process.staging.try_add((direction, path), amount),
-            2 | 3 => process
-                .staging
-                .try_add_and_read((direction, path), amount)
-                .is_some(),
-            _ => false,
-        };
-        if is_staged {
-            return Ok(());
-        }
-        let sum = (direction, DataKey::new(path));
-        process.admit(&sum, amount)?;
-        process.stage(&sum, amount)
     }
 
     /// Checks the total of a sub-counter with a staged count, by adding 1 and taking it back as a rollback does.
@@ -276,12 +256,19 @@ impl Node {
         // Timers and clients also ask for syncs under the other policies.
         let syncs =
             self.deployment.feature != Feature::PeriodicSync || self.counts.is_multiple_of(7);
-        self.commit_with(&[], if syncs { Flush::Synced } else { Flush::Written })
+        self.commit_with(
+            &[],
+            if syncs {
+                CommitMode::Synced
+            } else {
+                CommitMode::Written
+            },
+        )
     }
 
-    pub(super) fn commit_with(&mut self, totals: &[Counted], flush: Flush) -> Outcome {
+    pub(super) fn commit_with(&mut self, totals: &[Counted], mode: CommitMode) -> Outcome {
         let name = self.name();
-        self.commit(totals, flush)?;
+        self.commit(totals, mode)?;
         if self.staging.is_in_transaction() {
             return self.observe();
         }
@@ -307,7 +294,7 @@ impl Node {
         );
         self.committed.join(&written);
         self.observe()?;
-        if flush == Flush::Synced {
+        if mode == CommitMode::Synced {
             self.storage.store.sync_log()?;
             self.check_durable(&self.committed)?;
         }

@@ -32,6 +32,7 @@ impl From<process::Error<Self>> for Halt {
             process::Error::Overflow => {
                 (COUNTED_EXACTLY_ONCE, "a process refuses an admitted count")
             }
+            process::Error::Key(_) => (COUNTED_EXACTLY_ONCE, "a process refuses a valid key"),
         };
         Self::Violated(Violation::new(&invariant, text))
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use concord_counter::keys::saturate;
-use concord_counter::process::{self, Cursor, Flush, Incoming};
+use concord_counter::process::{self, CommitMode, Cursor, Incoming, Process};
 use concord_counter::transfer::{Incarnation, Message, Origin, Version};
 use concord_counter::{DataKey, Direction};
 
@@ -66,7 +66,7 @@ impl Node {
             );
         }
         // Each call should be refused, but only its effects matter.
-        _ = copy.commit(&[], Flush::Synced);
+        _ = copy.commit(&[], CommitMode::Synced);
         _ = copy.act(&action(0), Direction::Incr);
         _ = copy.publish_slice();
         for key in 0..self.deployment.keys {
@@ -116,8 +116,11 @@ impl Node {
         for round in 1..=2 {
             live.handle(&key, Direction::Incr).add_one();
             copy.expect_count(Direction::Incr, path, 1);
-            copy.commit_with(&[((Direction::Incr, key.clone()), round)], Flush::Synced)?;
-            copy.stage(&(Direction::Decr, key.clone()), 1)?;
+            copy.commit_with(
+                &[((Direction::Incr, key.clone()), round)],
+                CommitMode::Synced,
+            )?;
+            Process::count(&mut *copy, Direction::Decr, path, 1)?;
             copy.expect_count(Direction::Decr, path, 1);
             copy.observe()?;
             let theirs = store_key(Direction::Decr, path, &format!("/stranger/{:032x}", 0));

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use concord_counter::process::Flush;
+use concord_counter::process::CommitMode;
 use concord_counter::shell::{Counted, GroupCommit};
 use thiserror::Error;
 
@@ -54,14 +54,14 @@ impl CommitError {
     }
 }
 
-/// Writes these totals and all staged changes. With [`Flush::Synced`], returns once they and all earlier ones are durable.
+/// Writes these totals and all staged changes. With [`CommitMode::Synced`], returns once they and all earlier ones are durable.
 /// `failure` has the error of the first failed commit, which later ones repeat.
 pub(super) fn commit(
     shared: &Mutex<Engine>,
     signals: &Signals,
     failure: &OnceLock<CommitError>,
     totals: &[Counted],
-    flush: Flush,
+    mode: CommitMode,
 ) -> Result<(), CommitError> {
     // The caller holds the lock, so that another caller who is refused finds the cause.
     let fail = |engine: &Engine, error| {
@@ -80,14 +80,14 @@ pub(super) fn commit(
     if let Some(failure) = failure.get() {
         return Err(failure.clone());
     }
-    let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals, flush)));
+    let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals, mode)));
     let committed = committed.unwrap_or_else(|panic| {
         engine.staging.alerts.stop();
         fail(&engine, CallError::Stopped);
         resume_unwind(panic)
     });
     committed.map_err(|error| fail(&engine, error.into()))?;
-    if flush == Flush::Written {
+    if mode == CommitMode::Written {
         return Ok(());
     }
     sync_log(shared, engine).map_err(|error| fail(&locked(shared), error))

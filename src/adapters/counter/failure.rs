@@ -82,6 +82,7 @@ impl From<process::Error<Error>> for CallError {
             process::Error::Stopped => Self::Stopped,
             process::Error::Outdated => Self::Outdated,
             process::Error::Overflow => Self::Overflow,
+            process::Error::Key(error) => Self::Key(error),
         }
     }
 }

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use concord_counter::process::{Flush, Options, Process, Staging, SyncPolicy};
+use concord_counter::process::{CommitMode, LockProcess, Options, Process, Staging, SyncPolicy};
 use concord_counter::shell::{GroupCommit, Live, Reader};
 use concord_counter::transfer::{Config, Entries};
 use concord_counter::{DataKey, Direction, Generation};
@@ -200,7 +200,7 @@ impl SharedCounter {
                 &writing_signals,
                 &first_failure,
                 totals,
-                Flush::Synced,
+                CommitMode::Synced,
             )
         });
         let commit = Arc::new(GroupCommit::new(live, write));
@@ -348,7 +348,7 @@ impl SharedCounter {
             &self.signals,
             &self.failure,
             &[],
-            Flush::Written,
+            CommitMode::Written,
         )
     }
 
@@ -404,6 +404,17 @@ impl SharedCounter {
         self.timer = None;
         self.committer.end_close();
         self.commit.wait()
+    }
+}
+
+impl LockProcess<Storage> for &SharedCounter {
+    #[inline]
+    fn staging(&self) -> &Staging {
+        &self.staging
+    }
+
+    fn with_process<T>(self, call: impl FnOnce(&mut Process<Storage>) -> T) -> T {
+        call(&mut self.locked())
     }
 }
 

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 use concord_counter::Direction::{Decr, Incr};
-use concord_counter::process::{Flush, MemoryStore, Options, Process};
+use concord_counter::process::{CommitMode, MemoryStore, Options, Process};
 use concord_counter::shell::Live;
 use concord_counter::transfer::{Action, Config, Entries, Memtable};
 use concord_counter::{CounterDelta, DataKey, Generation, PnCounters};
@@ -27,8 +27,8 @@ fn likes(node: &mut Node) -> i128 {
 /// Returns a node on which an earlier release has counted the like.
 fn earlier(name: &str) -> Node {
     let mut node = open(name);
-    node.stage(&(Incr, like().counter().clone()), 1).unwrap();
-    node.commit(&[], Flush::Synced).unwrap();
+    Process::count(&mut node, Incr, like().counter().as_str(), 1).unwrap();
+    node.commit(&[], CommitMode::Synced).unwrap();
     node
 }
 
@@ -103,8 +103,8 @@ fn recorded_duplicates_keep_their_counts_until_one_removal() {
 fn outdated_backup() -> (Entries, Node) {
     let mut a = earlier("a");
     let backup = migrated(a.snapshot().unwrap(), "a");
-    a.stage(&(Decr, like().counter().clone()), 1).unwrap();
-    a.commit(&[], Flush::Synced).unwrap();
+    Process::count(&mut a, Decr, like().counter().as_str(), 1).unwrap();
+    a.commit(&[], CommitMode::Synced).unwrap();
     let mut peer = open("b");
     peer.merge(a.snapshot().unwrap()).unwrap();
     (backup, peer)
@@ -137,9 +137,9 @@ fn action_that_the_last_store_records_survives_an_outdated_backup() {
     let backup = migrated(a.snapshot().unwrap(), "a");
     // Another user likes the post, and takes that back.
     for direction in [Incr, Decr] {
-        a.stage(&(direction, like().counter().clone()), 1).unwrap();
+        Process::count(&mut a, direction, like().counter().as_str(), 1).unwrap();
     }
-    a.commit(&[], Flush::Synced).unwrap();
+    a.commit(&[], CommitMode::Synced).unwrap();
     let mut peer = open("b");
     peer.merge(migrated(a.snapshot().unwrap(), "a")).unwrap();
     peer.merge(backup).unwrap();

@@ -8,9 +8,11 @@ use concord_counter::transfer::{Config, Entries, Record, Replay, Table, Ticket, 
 use concord_counter::wal::Checkpoint;
 use loom::thread::{self, JoinHandle};
 
-use super::process::{Append, Budget, Flush, Fold, Options, Process, Staging, Store};
+use super::process::{
+    Append, Budget, CommitMode, Fold, LockProcess, Options, Process, Staging, Store,
+};
 use super::shell::{Counted, GroupCommit, Live};
-use super::{DataKey, Direction, key};
+use super::{Direction, key};
 use crate::explore::both_ways;
 use crate::process::own_process;
 use crate::sync::{Arc, Mutex, lock};
@@ -114,9 +116,8 @@ impl Node {
         let log = Log::default();
         let live = Live::new();
         let Ok(mut process) = Process::open(log.clone(), options, live.clone());
-        for key in [key(), DataKey::new("other")] {
-            let sum = (Direction::Incr, key);
-            process.stage(&sum, 0).expect("it is running");
+        for key in ["k", "other"] {
+            Process::count(&mut process, Direction::Incr, key, 0).expect("it is running");
         }
         Self {
             staging: process.staging.clone(),
@@ -128,12 +129,24 @@ impl Node {
 
     /// Counts as a request for a cached key does, without the lock of the process.
     fn increment(&self, key: &str) {
-        assert!(self.staging.try_add((Direction::Incr, key), 1));
+        Process::count(self, Direction::Incr, key, 1).expect("it is running");
     }
 
     /// Returns whether the commit succeeded.
     fn commit(&self, totals: &[Counted]) -> bool {
-        lock(&self.process).commit(totals, Flush::Synced).is_ok()
+        lock(&self.process)
+            .commit(totals, CommitMode::Synced)
+            .is_ok()
+    }
+}
+
+impl LockProcess<Log> for &Node {
+    fn staging(&self) -> &Staging {
+        &self.staging
+    }
+
+    fn with_process<T>(self, _: impl FnOnce(&mut Process<Log>) -> T) -> T {
+        unreachable!("a count of a cached key takes no lock")
     }
 }
 

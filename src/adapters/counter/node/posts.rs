@@ -80,7 +80,7 @@ impl Posts {
             Op::View { tweet } => {
                 refuse_empty(&[&tweet], Failure::EmptyTweetId)?;
                 let views = key(Stat::Views, &tweet);
-                self.recorded.stage_increment(views.as_str())?;
+                self.recorded.stage(Direction::Incr, views.as_str(), 1)?;
             }
         }
         Ok(Returns::Nothing)

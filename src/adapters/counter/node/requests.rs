@@ -4,11 +4,11 @@ use std::io;
 use std::sync::{Arc, MutexGuard};
 
 use concord_counter::keys::saturate;
-use concord_counter::process::{self, Cursor, Page, Staging};
+use concord_counter::process::{self, Cursor, Page, Process, Staging};
 use concord_counter::transfer::Action;
 use concord_counter::{DataKey, Direction, KeyError, MAX_AMOUNT};
 use concord_stats::{Op, Returns};
-use serde_json::{Value, json};
+use serde_json::json;
 use thiserror::Error;
 
 use super::posts::{PostError, Posts};
@@ -80,21 +80,21 @@ impl Requests {
         self.count(Direction::Decr, key)
     }
 
+    /// Counts one, and returns once that is as durable as the counter promises.
     fn count(&mut self, direction: Direction, key: &str) -> Result<(), RequestError> {
-        let admit = || self.recorded.admit(direction, key, 1);
-        self.recorded.request(
-            op_name(direction),
-            || json!({ "key": key }),
-            admit,
-            || {
-                let counter = &self.recorded.counter;
-                counter.stage(direction, key, 1)?;
-                if counter.durability == Durability::EachIncrement {
-                    counter.commit()?;
-                }
-                Ok(())
-            },
-        )
+        let counter = &self.recorded.counter;
+        let count = || {
+            counter.stage(direction, key, 1)?;
+            if counter.durability == Durability::EachIncrement {
+                counter.commit()?;
+            }
+            Ok(())
+        };
+        let Some(trace) = &self.recorded.trace else {
+            return count();
+        };
+        let admit = || counter.admit(direction, key, 1);
+        trace.request(op_name(direction), json!({ "key": key }), admit, count)?
     }
 
     /// Returns once everything that was counted is durable.
@@ -117,14 +117,7 @@ impl Requests {
         key: &str,
         amount: u64,
     ) -> Result<(), RequestError> {
-        if amount > MAX_AMOUNT {
-            return Err(RequestError::Amount(amount));
-        }
-        let counter = &self.recorded.counter;
-        let admit = || self.recorded.admit(direction, key, amount);
-        self.recorded.count(direction, key, amount, admit, || {
-            counter.stage(direction, key, amount)
-        })?;
+        self.recorded.stage(direction, key, amount)?;
         self.note_staged();
         Ok(())
     }
@@ -186,18 +179,14 @@ impl Requests {
         key: &str,
         amount: u64,
     ) -> Result<i128, RequestError> {
-        let counter = &self.recorded.counter;
-        counter.ensure_readable(key)?;
-        // This is the path of a Redis client, so it looks the key up only once.
-        if amount <= MAX_AMOUNT
-            && self.recorded.trace.is_none()
-            && let Some(sums) = counter.staging.try_add_and_read((direction, key), amount)
-        {
-            self.note_staged();
-            return Ok(difference(sums));
+        self.recorded.counter.ensure_readable(key)?;
+        let sums = self.recorded.stage(direction, key, amount)?;
+        self.note_staged();
+        match sums {
+            // This is the path of a Redis client, so it looks the key up only once.
+            Some(sums) => Ok(difference(sums)),
+            None => Ok(self.get(key)?.unwrap_or(0)),
         }
-        self.stage(direction, key, amount)?;
-        Ok(self.get(key)?.unwrap_or(0))
     }
 
     /// Takes back an amount that was staged in the [transaction](SharedCounter::atomically) in progress.
@@ -277,11 +266,11 @@ impl Requests {
         if is_cached {
             return Ok(());
         }
-        let key = DataKey::parse(key)?;
         if will_count {
-            counter.locked().stage(&(Direction::Incr, key), 0)?;
+            // A read would give no place to a counter without counts.
+            Process::count(&**counter, Direction::Incr, key, 0)?;
         } else {
-            counter.locked().sums(&key)?;
+            counter.locked().sums(&DataKey::parse(key)?)?;
         }
         Ok(())
     }
@@ -330,24 +319,28 @@ impl SharedCounter {
         transaction.is_complete = run();
     }
 
-    /// Adds an amount to a counter through the cache. Writes to the log only if staged amounts fill their share of it.
+    /// Adds an amount to a counter for the next commit. Returns the new sums if the cache alone knows them.
     #[inline]
-    fn stage(&self, direction: Direction, key: &str, amount: u64) -> Result<(), RequestError> {
-        if self.staging.try_add((direction, key), amount) {
-            return Ok(());
+    fn stage(
+        &self,
+        direction: Direction,
+        key: &str,
+        amount: u64,
+    ) -> Result<Option<[u128; 2]>, RequestError> {
+        let receipt = Process::count(self, direction, key, amount)?;
+        if receipt.needs_commit {
+            self.write_staged()?;
         }
-        // The cache has only keys in normal form, so a hit needs no such check.
-        let sum = (direction, DataKey::parse(key)?);
-        self.make_room()?;
-        let mut engine = self.locked();
-        engine.admit(&sum, amount)?;
-        Ok(engine.stage(&sum, amount)?)
+        Ok(receipt.sums)
     }
 
-    /// Writes the staged amounts if they fill their share of the cache.
-    fn make_room(&self) -> Result<(), RequestError> {
-        if self.staging.needs_commit() {
-            self.write_staged()?;
+    /// Fails if [`Self::stage`] would refuse this count. A trace must know that before it records the request, because a
+    /// recorded request that fails ends the trace.
+    fn admit(&self, direction: Direction, key: &str, amount: u64) -> Result<(), RequestError> {
+        let key = DataKey::parse(key)?;
+        // Without an alert nothing is refused, and the lock could wait for the disk.
+        if self.staging.alerts.has_any() {
+            self.locked().admit(direction, &key, amount)?;
         }
         Ok(())
     }
@@ -378,49 +371,26 @@ pub(super) struct TracedCounter {
 }
 
 impl TracedCounter {
-    /// Runs a request that has no return value, and records it in the trace, if there is one. A failure of `run` ends
-    /// the trace, so `admit` must anticipate its refusals.
-    fn request(
-        &self,
-        op: &str,
-        args: impl FnOnce() -> Value,
-        admit: impl FnOnce() -> Result<(), RequestError>,
-        run: impl FnOnce() -> Result<(), RequestError>,
-    ) -> Result<(), RequestError> {
-        match &self.trace {
-            Some(trace) => trace.request(op, args(), admit, run)?,
-            None => run(),
-        }
-    }
-
-    /// Checks that the key is in normal form, that the counter is running, and that the count would not overflow.
-    fn admit(&self, direction: Direction, key: &str, amount: u64) -> Result<(), RequestError> {
-        let sum = (direction, DataKey::parse(key)?);
-        if self.counter.staging.alerts.has_any() {
-            self.counter.locked().admit(&sum, amount)?;
-        }
-        Ok(())
-    }
-
-    /// Runs `count`, and traces it as an increment or decrement that becomes durable only at a later commit.
-    fn count(
+    /// Stages a count, and traces it as one that becomes durable only at a later commit. Returns the new sums if they
+    /// can replace a read, which a trace would have to record.
+    #[inline]
+    pub(super) fn stage(
         &self,
         direction: Direction,
         key: &str,
         amount: u64,
-        admit: impl FnOnce() -> Result<(), RequestError>,
-        count: impl FnOnce() -> Result<(), RequestError>,
-    ) -> Result<(), RequestError> {
-        let args = || json!({"key": key, "by": amount, "deferred": true});
-        self.request(op_name(direction), args, admit, count)
-    }
-
-    /// Stages an increment by one for the next commit.
-    pub(super) fn stage_increment(&self, key: &str) -> Result<(), RequestError> {
-        let admit = || self.admit(Direction::Incr, key, 1);
-        self.count(Direction::Incr, key, 1, admit, || {
-            self.counter.stage(Direction::Incr, key, 1)
-        })
+    ) -> Result<Option<[u128; 2]>, RequestError> {
+        if amount > MAX_AMOUNT {
+            return Err(RequestError::Amount(amount));
+        }
+        let Some(trace) = &self.trace else {
+            return self.counter.stage(direction, key, amount);
+        };
+        let args = json!({"key": key, "by": amount, "deferred": true});
+        let admit = || self.counter.admit(direction, key, amount);
+        let stage = || self.counter.stage(direction, key, amount).map(drop);
+        trace.request(op_name(direction), args, admit, stage)??;
+        Ok(None)
     }
 
     /// Adds or removes an action, and traces its entries as a merge. Returns `false` if there was nothing to remove.
@@ -452,12 +422,11 @@ impl TracedCounter {
     }
 
     pub(super) fn commit(&self) -> Result<(), RequestError> {
-        self.request(
-            "commit",
-            || json!({}),
-            || Ok(()),
-            || Ok(self.counter.commit()?),
-        )
+        let commit = || Ok(self.counter.commit()?);
+        match &self.trace {
+            Some(trace) => trace.request("commit", json!({}), || Ok(()), commit)?,
+            None => commit(),
+        }
     }
 
     pub(super) fn read(&self, key: &str) -> Result<u64, RequestError> {

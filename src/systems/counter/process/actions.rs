@@ -8,7 +8,7 @@ impl<S: Store> Process<S> {
     /// Adds an action or, with [`Direction::Decr`], removes it. Readers see that at once, and it is durable once the log
     /// is synced. Returns the entries that have changed, which are none if there was nothing to remove.
     pub fn act(&mut self, action: &Action, direction: Direction) -> Result<Entries, S> {
-        self.admit(&(direction, action.counter().clone()), 1)?;
+        self.admit(direction, action.counter(), 1)?;
         // An action bypasses the cache, and would fill the memtable if the folds fell behind.
         self.throttle()?;
         // A process that resumed this generation from a copy of the store would reuse the priority of a tag.

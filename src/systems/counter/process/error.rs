@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::KeyError;
+
 /// An error from a call on a process. `E` is the error of its store.
 #[derive(Debug)]
 pub enum Error<E> {
@@ -13,6 +15,8 @@ pub enum Error<E> {
     Outdated,
     /// A sum has no room for the amount (CTR-30). Nothing was changed.
     Overflow,
+    /// The key is not in normal form (CTR-2). Nothing was changed.
+    Key(KeyError),
 }
 
 impl<E> Error<E> {
@@ -32,6 +36,7 @@ impl<E: fmt::Display> fmt::Display for Error<E> {
             Self::Stopped => f.write_str("the process has stopped"),
             Self::Outdated => f.write_str("another process has counted under this generation"),
             Self::Overflow => f.write_str("the count would overflow"),
+            Self::Key(error) => error.fmt(f),
         }
     }
 }

@@ -2,12 +2,16 @@
 //!
 //! Nodes run a [`Process`] on a database file, and the models run the same one on a simulated disk. One lock
 //! guards the process. Threads count and read cached keys through its [`Staging`], without that lock.
+//!
+//! An increment takes two calls: [`Process::count`] adds it to the cache, and [`Process::commit`] writes it to the log.
 
 #![allow(clippy::missing_errors_doc, reason = "each failure is an `Error`")]
 
 mod actions;
 mod alerts;
 mod budget;
+mod commit;
+mod count;
 mod error;
 mod listing;
 mod memory;
@@ -22,6 +26,8 @@ use std::ops::ControlFlow;
 
 pub use alerts::Alerts;
 pub use budget::Budget;
+pub use commit::CommitMode;
+pub use count::{LockProcess, Receipt};
 pub use error::{Applied, Error};
 use hashbrown::HashMap;
 pub use listing::{Cursor, Page};
@@ -33,14 +39,10 @@ pub use store::{Append, Fold, Store};
 
 // Loom compiles this module beside its own copy of the shell.
 use super::shell::{Counted, Live};
-use crate::keys::saturate;
 use crate::path::KeyHasher;
 use crate::sync::Arc;
-use crate::transfer::{Cache, Config, Entries, Record, Replica, Summary, Table, Ticket, Version};
+use crate::transfer::{Cache, Config, Entries, Replica, Summary, Table, Ticket, Version};
 use crate::{DataKey, Direction};
-
-/// One of the two sums of a counter.
-pub type Sum = (Direction, DataKey);
 
 /// The result of a call on a process with the store `S`.
 pub type Result<T, S> = std::result::Result<T, Error<<S as Table>::Error>>;
@@ -54,16 +56,6 @@ pub enum SyncPolicy {
     Periodic,
     /// Clients ask for syncs.
     OnDemand,
-}
-
-/// How far a commit takes its counts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Flush {
-    /// They survive a crash of the process.
-    Written,
-    /// They are also durable, once the caller has synced the log unless it [is synced](Store::is_synced). That sync
-    /// needs no lock.
-    Synced,
 }
 
 /// The settings of a process.
@@ -94,7 +86,7 @@ impl Options {
 /// One run of a node, from the opening of its store to a close or a crash.
 ///
 /// ```
-/// use concord_counter::process::{Flush, MemoryStore, Options, Process};
+/// use concord_counter::process::{CommitMode, MemoryStore, Options, Process};
 /// use concord_counter::shell::Live;
 /// use concord_counter::transfer::Config;
 /// use concord_counter::{DataKey, Direction, Generation};
@@ -104,14 +96,11 @@ impl Options {
 ///     Process::open(MemoryStore::default(), options, Live::new())
 /// };
 /// let (Ok(mut a), Ok(mut b)) = (open("a", 1), open("b", 2));
-/// let likes = DataKey::new("likes");
-/// let increments = (Direction::Incr, likes.clone());
-/// a.admit(&increments, 3)?;
-/// a.stage(&increments, 3)?;
-/// a.commit(&[], Flush::Synced)?;
+/// Process::count(&mut a, Direction::Incr, "likes", 3)?;
+/// a.commit(&[], CommitMode::Synced)?;
 ///
 /// b.merge(a.snapshot()?)?;
-/// assert_eq!(b.sums(&likes)?, [3, 0]);
+/// assert_eq!(b.sums(&DataKey::new("likes"))?, [3, 0]);
 /// # Ok::<(), concord_counter::process::Error<std::convert::Infallible>>(())
 /// ```
 ///
@@ -126,7 +115,7 @@ pub struct Process<S: Store> {
     budget: Budget,
     syncs: SyncPolicy,
     /// The part of each handle's and writer's total that is already in the cache.
-    committed: HashMap<Sum, u64, KeyHasher>,
+    absorbed: HashMap<(Direction, DataKey), u64, KeyHasher>,
     has_counted: bool,
     /// The number of cache misses since the last throttled one.
     misses: u32,
@@ -147,7 +136,7 @@ impl<S: Store + Clone> Clone for Process<S> {
             replica: self.replica.clone(),
             storage: self.storage.clone(),
             staging: Arc::new(self.staging.copy()),
-            committed: self.committed.clone(),
+            absorbed: self.absorbed.clone(),
             ..*self
         }
     }
@@ -162,20 +151,20 @@ impl<S: Store + Hash> Hash for Process<S> {
             staging,
             budget,
             syncs,
-            committed,
+            absorbed,
             has_counted,
             misses,
             ticket,
         } = self;
-        let mut committed = Vec::from_iter(committed);
-        committed.sort_unstable();
+        let mut absorbed = Vec::from_iter(absorbed);
+        absorbed.sort_unstable();
         let flags = [
             staging.alerts.has_any(),
             staging.alerts.is_stopped(),
             staging.is_in_transaction(),
         ];
         (replica, storage, &*staging.cache(), flags, budget, syncs).hash(state);
-        (committed, has_counted, misses, ticket).hash(state);
+        (absorbed, has_counted, misses, ticket).hash(state);
     }
 }
 
@@ -207,7 +196,7 @@ impl<S: Store> Process<S> {
             staging: Arc::new(Staging::new(cache, budget.staged, alerts, live)),
             budget,
             syncs,
-            committed: HashMap::with_hasher(hasher),
+            absorbed: HashMap::with_hasher(hasher),
             has_counted: false,
             misses: 0,
             ticket: if options.issues_ticket {
@@ -244,27 +233,12 @@ impl<S: Store> Process<S> {
         let mut cache = self.staging.cache();
         let mut sums = self.sums_in(&mut cache, key)?;
         for direction in [Direction::Incr, Direction::Decr] {
-            let committed = self.committed.get(&(direction, key.clone()));
+            let absorbed = self.absorbed.get(&(direction, key.clone()));
             let sum = &mut sums[direction as usize];
-            *sum = sum.saturating_sub(committed.copied().unwrap_or(0).into());
+            *sum = sum.saturating_sub(absorbed.copied().unwrap_or(0).into());
         }
         self.staging.live().load(key, sums);
         Ok(())
-    }
-
-    /// Checks that the process is running, and that a sum has room for `amount` (CTR-30).
-    pub fn admit(&mut self, (direction, key): &Sum, amount: u64) -> Result<(), S> {
-        self.ensure_running()?;
-        if !self.staging.alerts.has_any() {
-            return Ok(());
-        }
-        let sum = if self.staging.is_live(key.as_str()) {
-            self.load(key)?;
-            self.staging.live().reader(key).sum(*direction)
-        } else {
-            saturate(self.sums(key)?[*direction as usize])
-        };
-        sum.checked_add(amount).map(drop).ok_or(Error::Overflow)
     }
 
     /// Returns all committed and merged sub-counters, after publishing them.
@@ -283,66 +257,6 @@ impl<S: Store> Process<S> {
         Ok(entries)
     }
 
-    /// Adds an amount to a counter, visible to readers at once, and queues it for the next commit. Call [`Self::admit`]
-    /// first.
-    pub fn stage(&mut self, (direction, key): &Sum, amount: u64) -> Result<(), S> {
-        self.make_room()?;
-        let mut cache = self.staging.cache();
-        let cached = self.check(cache.fetch(key, &self.storage))?;
-        self.staging.add(cached, (*direction, key.as_str()), amount);
-        Ok(())
-    }
-
-    /// Writes these in-memory totals and all staged amounts, atomically. If there are none, succeeds even after a stop.
-    pub fn commit(&mut self, totals: &[Counted], flush: Flush) -> Result<(), S> {
-        let has_staged = self.staging.cache().staged_bytes() > 0;
-        if totals.is_empty() && !has_staged {
-            return Ok(());
-        }
-        self.ensure_running()?;
-        self.revoke_ticket()?;
-        let mut cache = self.staging.cache();
-        for (sum, total) in totals {
-            let mut cached = self.check(cache.fetch(&sum.1, &self.storage))?;
-            let before = self.committed.insert(sum.clone(), *total).unwrap_or(0);
-            self.staging
-                .alerts
-                .note_total(cached.add(sum.0, total - before));
-        }
-        // A transaction in progress must reach the log in one record. None of the staged counts is acknowledged yet.
-        if self.staging.is_in_transaction() {
-            return Ok(());
-        }
-        // A transaction may have failed since the first check.
-        self.ensure_running()?;
-        let staged_bytes = cache.staged_bytes();
-        let has_counts = staged_bytes > 0;
-        // A transaction may also have been rolled back, which leaves nothing to write.
-        if !has_counts && totals.is_empty() {
-            return Ok(());
-        }
-        let had_unpublished = cache.unpublished_bytes() > 0;
-        let mut record = Record::default();
-        cache.commit(&mut record);
-        self.has_counted |= has_counts;
-        drop(cache);
-        // The caller syncs several records, or those of a timer, without the lock, so that requests need not wait.
-        let syncs = flush == Flush::Synced
-            && self.syncs != SyncPolicy::Periodic
-            && self.storage.store.is_synced();
-        let appended = self.storage.store.append(record, Append::synced_if(syncs));
-        self.check_write(appended)?;
-        if has_counts {
-            self.storage.store.note_change();
-        }
-        // Otherwise the senders already wait for the next publication.
-        if !had_unpublished {
-            self.storage.store.wake();
-        }
-        self.make_room_after_commit()?;
-        self.advance_checkpoint(staged_bytes)
-    }
-
     /// Keeps the next process from resuming this generation, if a close has allowed that.
     fn revoke_ticket(&mut self) -> Result<(), S> {
         if let TicketState::Issued(issued) = self.ticket {
@@ -353,12 +267,6 @@ impl<S: Store> Process<S> {
             }
         }
         Ok(())
-    }
-
-    /// Evicts the counters that a commit has loaded beyond the capacity.
-    fn make_room_after_commit(&mut self) -> Result<(), S> {
-        self.evict_if_full()
-            .map_err(|error| error.applied(Applied::Unknown))
     }
 
     fn is_stopped(&self) -> bool {

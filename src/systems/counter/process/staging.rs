@@ -2,8 +2,8 @@
 
 use std::ops::DerefMut;
 
-use super::Live;
 use super::alerts::Alerts;
+use super::{Live, Receipt};
 use crate::Direction;
 use crate::sync::{Arc, AtomicU8, MutexGuard, Ordering, SmallMutex, lock_small};
 use crate::transfer::{Cache, Cached, LockCache};
@@ -14,7 +14,7 @@ use crate::transfer::{Cache, Cached, LockCache};
 /// taken after that of the process.
 pub struct Staging {
     cache: SmallMutex<Cache>,
-    /// The size of the staged entries above which a count must wait for a commit.
+    /// The size of the staged entries above which a count must be followed by a commit.
     max_staged_bytes: usize,
     /// The alerts of the process.
     pub alerts: Arc<Alerts>,
@@ -116,45 +116,6 @@ impl Staging {
         self.is_in_transaction.get()
     }
 
-    /// Returns whether the staged amounts fill their share of the cache, and a commit could take them.
-    pub fn needs_commit(&self) -> bool {
-        let is_full = self.cache().staged_bytes() > self.max_staged_bytes;
-        is_full && !self.alerts.is_stopped() && !self.is_in_transaction()
-    }
-
-    /// Stages an amount if its key is cached, there is room and no alert, and returns whether it did.
-    #[inline]
-    pub fn try_add(&self, (direction, key): (Direction, &str), amount: u64) -> bool {
-        if self.alerts.has_any() {
-            return false;
-        }
-        let mut cache = self.cache();
-        let has_room = cache.staged_bytes() <= self.max_staged_bytes;
-        let cached = cache.get(key).filter(|_| has_room);
-        cached
-            .map(|cached| self.add(cached, (direction, key), amount))
-            .is_some()
-    }
-
-    /// Like [`Staging::try_add`], and returns the new sums. Changes nothing unless the cache alone knows them.
-    #[inline]
-    pub fn try_add_and_read(
-        &self,
-        (direction, key): (Direction, &str),
-        amount: u64,
-    ) -> Option<[u128; 2]> {
-        if self.alerts.has_any() {
-            return None;
-        }
-        let mut cache = self.cache();
-        if cache.staged_bytes() > self.max_staged_bytes || self.used_live().is_some() {
-            return None;
-        }
-        let mut cached = cache.get(key)?;
-        self.alerts.note_total(cached.add(direction, amount));
-        Some(cached.sums())
-    }
-
     /// Returns the sums of a counter if it is cached. They lack the uncommitted counts of a [live](Self::is_live) key.
     #[inline]
     pub fn try_read(&self, key: &str) -> Option<[u128; 2]> {
@@ -162,16 +123,26 @@ impl Staging {
     }
 
     /// Stages an amount, which readers see at once.
-    #[inline]
+    #[inline(always)]
     pub(super) fn add(
         &self,
         mut cached: Cached<'_>,
-        (direction, key): (Direction, &str),
+        direction: Direction,
+        key: &str,
         amount: u64,
-    ) {
-        self.alerts.note_total(cached.add(direction, amount));
-        if let Some(live) = self.used_live() {
+    ) -> Receipt {
+        let own_total = cached.add(direction, amount);
+        self.alerts.note_total(own_total);
+        let live = self.used_live();
+        if let Some(live) = live {
+            // Readers do not look at the cache. Its lock is still held, so a first reader cannot add the amount again.
             live.raise(key, direction, amount);
+        }
+        let is_full = cached.all_staged_bytes() > self.max_staged_bytes;
+        Receipt {
+            sums: live.is_none().then(|| cached.sums()),
+            // A commit could take nothing during a transaction.
+            needs_commit: is_full && !self.is_in_transaction(),
         }
     }
 }

@@ -619,6 +619,12 @@ impl Cached<'_> {
         total.saturating_add(*staged)
     }
 
+    /// Returns the [size of the staged entries](Cache::staged_bytes) of all counters.
+    #[inline]
+    pub fn all_staged_bytes(&self) -> usize {
+        self.cache.staged_bytes
+    }
+
     /// Undoes a call of [`Cached::add`] that did not saturate (CTR-42).
     ///
     /// # Panics

@@ -132,7 +132,7 @@ impl Merged {
 /// The replication state of a node: what it owes to each peer, and how far it has caught up with them.
 ///
 /// ```
-/// use concord_counter::process::{Flush, Incoming, MemoryStore, Options, Process};
+/// use concord_counter::process::{CommitMode, Incoming, MemoryStore, Options, Process};
 /// use concord_counter::shell::Live;
 /// use concord_counter::transfer::{Config, Origin};
 /// use concord_counter::{DataKey, Direction, Generation};
@@ -143,8 +143,8 @@ impl Merged {
 /// };
 /// let (Ok(mut a), Ok(mut b)) = (open("a", 1), open("b", 2));
 /// let likes = DataKey::new("likes");
-/// a.stage(&(Direction::Incr, likes.clone()), 3)?;
-/// a.commit(&[], Flush::Synced)?;
+/// Process::count(&mut a, Direction::Incr, "likes", 3)?;
+/// a.commit(&[], CommitMode::Synced)?;
 /// a.publish_slice()?;
 ///
 /// let from_a = Origin { node: "a", connection: 1, incarnation: 10 };
