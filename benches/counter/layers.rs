@@ -27,7 +27,7 @@ const fn side(name: &'static str, open: fn(usize) -> Box<dyn Timed>) -> Side {
     Side { name, open }
 }
 
-const WRITER: Side = side("`Writer`", |size| {
+const WRITER: Side = side("`ThreadWriter`", |size| {
     Box::new(Workload::new(Shared::new(Live::new()), size))
 });
 const NODE: Side = side("a node's `Process`", |size| {

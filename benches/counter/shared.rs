@@ -4,7 +4,7 @@ use std::hint::black_box;
 use std::sync::Mutex;
 
 use concord_counter::DataKey;
-use concord_counter::shell::{Live, Writer};
+use concord_counter::shell::{Live, ThreadWriter};
 use support::Group;
 use support::pairs::{Pairs, TOGETHER, Threads};
 
@@ -17,7 +17,7 @@ const PER_THREAD: usize = 5 * BATCH;
 /// One thread's access to shared counts.
 pub(crate) struct Shared {
     live: Live,
-    writer: Writer,
+    writer: ThreadWriter,
 }
 
 impl Shared {

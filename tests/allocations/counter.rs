@@ -26,7 +26,7 @@ fn increment_does_not_allocate() {
 #[test]
 fn increment_by_known_key_does_not_allocate() {
     let mut writer = Live::new().writer();
-    allocates_nothing("Writer", || {
+    allocates_nothing("ThreadWriter", || {
         assert_eq!(writer.increment("/LIKES/INCR/t1"), Ok(()));
         assert_eq!(writer.decrement("/LIKES/INCR/t1"), Ok(()));
         assert_eq!(writer.increment("LIKES/INCR/t1"), Ok(()));

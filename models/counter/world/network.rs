@@ -111,7 +111,7 @@ impl Snapshot {
     }
 
     fn differs(&self, range: &RangeDigest, other: &Versions) -> bool {
-        // The summary has no last key, and covers all entries.
+        // The root digest has no last key, and covers all entries.
         let is_inside = |(key, _): &(&str, _)| range.last.is_empty() || **key <= *range.last;
         let [ours, theirs] =
             [&self.table, other].map(|table| table.iter_from(&range.first).take_while(is_inside));

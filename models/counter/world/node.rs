@@ -8,7 +8,7 @@ use concord_counter::process::{
 };
 use concord_counter::shell::{Counted, Live};
 use concord_counter::transfer::{Cache, Entries, Incarnation, Message, Origin, Sweep, Table as _};
-use concord_counter::{CounterDelta, DataKey, Direction, Generation, PnCounters};
+use concord_counter::{CounterDelta, Direction, Generation, PnCounters};
 use concord_model_harness::rounds::Rounds;
 use concord_model_harness::shared::Shared;
 use concord_model_harness::story;

@@ -104,7 +104,7 @@ pub(super) const SINGLE_WRITER: Requirement = Requirement {
 pub(super) const COMPARISONS_ARE_EXACT: Requirement = Requirement {
     name: "comparisons_are_exact",
     ids: "CTR-23 CTR-37 CTR-39",
-    statement: comparison!("A summary or a range differs exactly if its entries do."),
+    statement: comparison!("A root digest or a range differs exactly if its entries do."),
 };
 pub(super) const DIGESTS_ARE_BOUNDED: Requirement = Requirement {
     name: "digests_are_bounded",

@@ -1,7 +1,7 @@
 //! Compares the reads, the listings and the status of a node with its reference.
 
 use concord_counter::DataKey;
-use concord_counter::transfer::{Incarnation, Listing, Message, Replica, Summary, Version};
+use concord_counter::transfer::{Incarnation, Listing, Message, Replica, RootDigest, Version};
 
 use super::deployment::path;
 use super::node::Node;
@@ -156,11 +156,11 @@ impl Node {
         const PEER: Incarnation = Incarnation::MAX;
         let mut sender = self.replica.clone();
         let mut fresh = Replica::new(sender.config().clone());
-        let mut summary = Summary::default();
+        let mut root_digest = RootDigest::default();
         for (key, version) in self.published.iter_from("") {
-            summary.replace(key, Version::default(), version);
+            root_digest.replace(key, Version::default(), version);
         }
-        fresh.set_summary(summary);
+        fresh.set_root_digest(root_digest);
         sender.start_sending(PEER);
         let mut unsent = self.published.iter_from("").peekable();
         // Each entry takes at most a coarse range, a fine range and a merge.

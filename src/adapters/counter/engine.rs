@@ -4,18 +4,18 @@ use std::ops::{Deref, DerefMut};
 
 use concord_counter::process::Process;
 
-use super::publication::Publication;
-use super::storage::Storage;
+use super::file_store::FileStore;
+use super::publication::SweepSchedule;
 
 pub(super) struct Engine {
-    pub(super) process: Process<Storage>,
-    pub(super) publication: Publication,
+    pub(super) process: Process<FileStore>,
+    pub(super) publication: SweepSchedule,
     /// Whether the replica has been complete at a tick of its node's timer.
     pub(super) has_caught_up: bool,
 }
 
 impl Deref for Engine {
-    type Target = Process<Storage>;
+    type Target = Process<FileStore>;
 
     fn deref(&self) -> &Self::Target {
         &self.process

@@ -6,7 +6,7 @@ use concord_counter::Generation;
 use concord_merkle::driver::Backend as _;
 
 use super::failure::OpenError;
-use super::tables::Store;
+use super::tables::CounterDatabase;
 use super::{migration, ticket};
 use crate::cluster::ClusterName;
 use crate::database::schema::{read_cluster, write_cluster};
@@ -14,7 +14,7 @@ use crate::error::Error;
 
 /// A counter's file, and the generation under which this process writes to it.
 pub(super) struct Opened {
-    pub(super) store: Store,
+    pub(super) store: CounterDatabase,
     pub(super) generation: Generation,
     /// The secret of the hash tables. The generation would not do, since `status` and traces show it.
     pub(super) hash_seed: u128,
@@ -34,7 +34,7 @@ pub(super) fn open(
     node: &str,
     resume: bool,
     cluster: Option<&ClusterName>,
-    open_store: &dyn Fn(&Path) -> Result<Store, Error>,
+    open_store: &dyn Fn(&Path) -> Result<CounterDatabase, Error>,
 ) -> Result<Opened, OpenError> {
     // These come first, so that their failure leaves no file behind (C-13).
     fit(node).map_err(OpenError::Node)?;
@@ -64,7 +64,7 @@ pub(super) fn open(
 
 /// Returns the name of the store's cluster, after storing `given` if it has none.
 fn join_cluster(
-    store: &mut Store,
+    store: &mut CounterDatabase,
     given: Option<&ClusterName>,
 ) -> Result<Option<ClusterName>, OpenError> {
     let stored = store.read(read_cluster).map_err(OpenError::Database)?;

@@ -11,7 +11,7 @@ use concord_merkle::driver::Backend as _;
 use concord_merkle::value;
 use redb::{ReadTransaction, ReadableTable as _, TableDefinition, WriteTransaction};
 
-use super::tables::{self, Snapshot, Store};
+use super::tables::{self, CounterDatabase, Snapshot};
 use super::ticket::TICKET;
 use crate::database::runs::Tiered;
 use crate::database::schema::{Flaw, META, Table, is_pruned, note_pruned, renew};
@@ -31,12 +31,12 @@ const DIRTY: &str = "dirty";
 const UNPROVED: &str = "generation";
 
 /// Brings the store of `node` to the current format, and changes nothing if it has that format.
-pub(super) fn migrate(store: &mut Store, node: &str) -> Result<(), Error> {
+pub(super) fn migrate(store: &mut CounterDatabase, node: &str) -> Result<(), Error> {
     prune(store)?;
     actions::migrate(store, node)
 }
 
-fn prune(store: &mut Store) -> Result<(), Error> {
+fn prune(store: &mut CounterDatabase) -> Result<(), Error> {
     let (is_current, has_blocks) = store.read(|from| {
         let has_blocks = BLOCKS.open(from)?.scan(b"")?.record().is_some();
         let has_unproved = from.open_table(META)?.get(UNPROVED)?.is_some();

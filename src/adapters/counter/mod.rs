@@ -6,6 +6,7 @@
 mod commit;
 mod engine;
 mod failure;
+mod file_store;
 mod fold;
 mod generation;
 mod handle;
@@ -16,7 +17,6 @@ mod publication;
 mod repair;
 mod shared;
 mod signals;
-mod storage;
 mod tables;
 mod ticket;
 mod writer;

@@ -17,14 +17,14 @@ const MAX_PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_PER_ENTRY: Duration = Duration::from_micros(15);
 
 /// The schedule of the sweeps for the peers.
-pub(super) struct Publication {
+pub(super) struct SweepSchedule {
     /// The end of the sweep for the peers, and the pause that it has earned so far.
     for_peers: Option<(Sweep, Duration)>,
     /// The earliest time of the next slice for the peers.
     due: Instant,
 }
 
-impl Publication {
+impl SweepSchedule {
     pub(super) fn new() -> Self {
         Self {
             for_peers: None,

@@ -9,7 +9,7 @@ use redb::{
 };
 
 use super::memory::Memory;
-use super::tables::{self, Store};
+use super::tables::{self, CounterDatabase};
 use super::ticket::TICKET;
 use super::{fold, migration};
 use crate::database::salvage::{Gap, Salvage};
@@ -25,14 +25,14 @@ type Bounds = (Option<&'static [u8]>, Option<&'static [u8]>);
 const LOST: TableDefinition<'_, Bounds, ()> = TableDefinition::new("lost");
 
 /// Opens or creates the file of a counter without peers, which refuses both damage and an unfinished repair.
-pub(super) fn open_intact(path: &Path) -> Result<Store, Error> {
-    let store = Store::open_working(path, Memory::DEFAULT.pages())?;
+pub(super) fn open_intact(path: &Path) -> Result<CounterDatabase, Error> {
+    let store = CounterDatabase::open_working(path, Memory::DEFAULT.pages())?;
     ensure_repaired(&store)?;
     Ok(store)
 }
 
 /// Fails if the store lacks entries that only peers can supply.
-pub(super) fn ensure_repaired(store: &Store) -> Result<(), Error> {
+pub(super) fn ensure_repaired(store: &CounterDatabase) -> Result<(), Error> {
     if read_lost(store)?.is_some_and(|lost| !lost.is_empty()) {
         return Err(store.damaged(
             "entries are lost, and only a node can finish their repair: start one with its peers, or with \
@@ -48,13 +48,13 @@ pub(super) fn open(
     memory: Memory,
     on_damage: OnDamage,
     report: &dyn Fn(Event<'_>),
-) -> Result<Store, Error> {
-    let store = match Store::open_working(path, memory.pages()) {
+) -> Result<CounterDatabase, Error> {
+    let store = match CounterDatabase::open_working(path, memory.pages()) {
         Err(cause) if on_damage != OnDamage::Refuse => {
-            Store::rebuild(path, cause, report, &mut |old, new| {
+            CounterDatabase::rebuild(path, cause, report, &mut |old, new| {
                 fill(old, new, on_damage)
             })?;
-            Store::open_working(path, memory.pages())?
+            CounterDatabase::open_working(path, memory.pages())?
         }
         opened => opened?,
     };
@@ -65,7 +65,7 @@ pub(super) fn open(
 }
 
 /// Durably records that the repair has ended.
-pub(super) fn forget_lost(store: &mut Store) -> Result<(), Error> {
+pub(super) fn forget_lost(store: &mut CounterDatabase) -> Result<(), Error> {
     store.write_by(|to| Ok(to.delete_table(LOST).map(drop)?))?;
     store.sync()
 }
@@ -150,7 +150,7 @@ fn salvage_lost(old: &Salvage) -> Option<Vec<KeyRange>> {
 }
 
 /// Returns the lost ranges, or `None` unless a repair is unfinished. There are none if the damage hit no entry.
-pub(super) fn read_lost(store: &Store) -> Result<Option<Vec<KeyRange>>, Error> {
+pub(super) fn read_lost(store: &CounterDatabase) -> Result<Option<Vec<KeyRange>>, Error> {
     store.read(|from| {
         let table = match from.open_table(LOST) {
             Err(TableError::TableDoesNotExist(_)) => return Ok(None),

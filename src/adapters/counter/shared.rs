@@ -17,14 +17,14 @@ use concord_counter::{DataKey, Direction, Generation};
 use super::commit::{self, Commit, CommitError, Committer, Timer, WriteTotals};
 use super::engine::Engine;
 use super::failure::{CallError, OpenError};
+use super::file_store::FileStore;
 use super::generation::{self, fit};
 use super::handle::{SharedHandle, SharedLocalHandle};
 use super::memory::Memory;
 use super::migration::migrate;
-use super::publication::Publication;
+use super::publication::SweepSchedule;
 use super::repair::{ensure_repaired, open_intact};
 use super::signals::Signals;
-use super::storage::Storage;
 use super::tables::CounterTables;
 use super::writer::SharedWriter;
 use crate::cluster::ClusterName;
@@ -168,7 +168,7 @@ impl SharedCounter {
         durability: Durability,
         memory: Memory,
     ) -> Result<Self, OpenError> {
-        let store = Storage::new(disk, &options.config, memory);
+        let store = FileStore::new(disk, &options.config, memory);
         let signals = Arc::clone(&store.signals);
         let failed_write = Arc::clone(&store.failed_write);
         let mut options = Options {
@@ -187,7 +187,7 @@ impl SharedCounter {
         let staging = Arc::clone(&process.staging);
         let engine = Arc::new(Mutex::new(Engine {
             process,
-            publication: Publication::new(),
+            publication: SweepSchedule::new(),
             has_caught_up: false,
         }));
         let writing = Arc::clone(&engine);
@@ -407,13 +407,13 @@ impl SharedCounter {
     }
 }
 
-impl LockProcess<Storage> for &SharedCounter {
+impl LockProcess<FileStore> for &SharedCounter {
     #[inline]
     fn staging(&self) -> &Staging {
         &self.staging
     }
 
-    fn with_process<T>(self, call: impl FnOnce(&mut Process<Storage>) -> T) -> T {
+    fn with_process<T>(self, call: impl FnOnce(&mut Process<FileStore>) -> T) -> T {
         call(&mut self.locked())
     }
 }

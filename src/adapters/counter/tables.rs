@@ -14,7 +14,7 @@ use crate::database::schema::{Flaw, Schema, note_actions};
 use crate::merkle::flaw;
 
 /// The database of a counter.
-pub(super) type Store = Database<CounterTables>;
+pub(super) type CounterDatabase = Database<CounterTables>;
 
 /// The version of each store key, as its priority and its total in big-endian order.
 const ENTRIES: Tiered<&[u8]> = Tiered::new("entries", "entries.runs");

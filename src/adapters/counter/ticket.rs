@@ -13,7 +13,7 @@ use concord_merkle::driver::Backend as _;
 use data_encoding::HEXLOWER;
 use redb::WriteTransaction;
 
-use super::tables::Store;
+use super::tables::CounterDatabase;
 use crate::database::schema::{Flaw, META};
 use crate::error::Error;
 
@@ -49,7 +49,7 @@ fn is_separate_memory(_: &Path, _: &Path) -> bool {
 
 /// Consumes a store's resume ticket. Returns the generation that the store records, and whether this process may resume
 /// it.
-pub(super) fn redeem(store: &Store) -> Result<(Option<Generation>, bool), Error> {
+pub(super) fn redeem(store: &CounterDatabase) -> Result<(Option<Generation>, bool), Error> {
     let ticket = read(store)?;
     Ok((
         ticket.map(|ticket| ticket.generation),
@@ -66,7 +66,10 @@ pub(super) fn revoke(ticket: Ticket) -> bool {
 
 /// Issues a ticket that lets the next process resume `generation`. Returns `None` if the system cannot create or keep
 /// its secret. Revoke the ticket before writing under the generation again.
-pub(super) fn issue(store: &mut Store, generation: Generation) -> Result<Option<Ticket>, Error> {
+pub(super) fn issue(
+    store: &mut CounterDatabase,
+    generation: Generation,
+) -> Result<Option<Ticket>, Error> {
     let mut secret = [0; 16];
     if getrandom::fill(&mut secret).is_err() {
         return Ok(None);
@@ -85,7 +88,7 @@ fn path(secret: &[u8; 16]) -> PathBuf {
     Path::new(SHARED_MEMORY).join(format!("concord-ticket-{}", HEXLOWER.encode(secret)))
 }
 
-fn read(store: &Store) -> Result<Option<Ticket>, Error> {
+fn read(store: &CounterDatabase) -> Result<Option<Ticket>, Error> {
     store.read(|from| {
         let Some(record) = from.open_table(META)?.get_owned(TICKET)? else {
             return Ok(None);

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use concord_counter::Direction;
 use concord_counter::process::{Alerts, Process};
-use concord_counter::shell::{Live, Writer};
+use concord_counter::shell::{Live, ThreadWriter};
 
 use super::commit::{CommitError, Committer};
 use super::engine::Engine;
@@ -14,7 +14,7 @@ use crate::threads::locked;
 
 /// A handle with which one thread increments and decrements counters by key.
 pub struct SharedWriter {
-    pub(super) writer: Writer,
+    pub(super) writer: ThreadWriter,
     pub(super) committer: Arc<Committer>,
     pub(super) alerts: Arc<Alerts>,
     pub(super) live: Live,

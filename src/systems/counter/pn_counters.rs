@@ -9,10 +9,10 @@ mod conversion;
 mod delta;
 mod handle;
 mod key_map;
+mod probe_map;
 mod stored;
 mod sub_counter;
 mod summary;
-mod table;
 
 use std::collections::BTreeMap;
 

@@ -19,12 +19,12 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Returns a full mesh that has caught up. The last `plain` nodes have no summaries, and report no sources.
+    /// Returns a full mesh that has caught up. The last `plain` nodes have no root digests, and report no sources.
     fn mesh(len: usize, plain: usize) -> Self {
         let nodes = NAMES[..len].iter().enumerate().map(|(index, name)| {
             let node = Node::new(name, |config| config.max_depth = 2);
             if index + plain < len {
-                node.with_summary()
+                node.with_root_digest()
             } else {
                 node
             }

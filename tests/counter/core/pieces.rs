@@ -44,7 +44,7 @@ fn kept_entries_have_no_depth_and_are_repeated_only_for_an_older_peer() {
 
 #[test]
 fn kept_report_is_not_repeated_on_the_connection_that_completes_it() {
-    let [mut a, mut b] = ["a", "b"].map(|name| Node::new(name, |_| ()).with_summary());
+    let [mut a, mut b] = ["a", "b"].map(|name| Node::new(name, |_| ()).with_root_digest());
     for peer in [1, 2] {
         a.replica.start_sending_slowly(peer);
     }

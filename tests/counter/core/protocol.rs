@@ -10,8 +10,8 @@ use std::time::Duration;
 use common::cases;
 use concord_base::map::SortedMap;
 use concord_counter::transfer::{
-    Config, Entries, KeyRange, Listing, Message, Origin, Rebuild, Replica, Summary, Table, Update,
-    Version, Visitor,
+    Config, Entries, KeyRange, Listing, Message, Origin, Rebuild, Replica, RootDigest, Table,
+    Update, Version, Visitor,
 };
 use concord_counter::{DataKey, Direction, Generation, keys};
 use proptest::prelude::*;
@@ -62,8 +62,8 @@ impl Node {
         Self { replica, table }
     }
 
-    pub(crate) fn with_summary(mut self) -> Self {
-        self.replica.set_summary(Summary::default());
+    pub(crate) fn with_root_digest(mut self) -> Self {
+        self.replica.set_root_digest(RootDigest::default());
         self
     }
 
@@ -158,7 +158,7 @@ proptest! {
             2 => Just(Step::LoseMessage),
         ], 0..40),
         limits in [1..6_usize, 1..4, 1..9, 1..4],
-        has_summaries: [bool; 2],
+        has_root_digests: [bool; 2],
     ) {
         let [page, range, pending, part] = limits;
         let [mut a, mut b] = [0, 1].map(|index| {
@@ -169,7 +169,7 @@ proptest! {
                 config.max_pending_bytes = pending * ENTRY_BYTES;
                 config.message_bytes = part * ENTRY_BYTES;
             });
-            if has_summaries[index] { node.with_summary() } else { node }
+            if has_root_digests[index] { node.with_root_digest() } else { node }
         });
         a.replica.start_sending(1);
         for step in steps {
@@ -262,14 +262,14 @@ fn pass_sends_only_the_ranges_that_differ() {
 }
 
 #[test]
-fn equal_summaries_replace_the_pass() {
+fn equal_root_digests_replace_the_pass() {
     let [mut a, mut b] = ["a", "b"]
-        .map(|name| Node::new(name, |config| config.coarse_len = u64::MAX).with_summary());
+        .map(|name| Node::new(name, |config| config.coarse_len = u64::MAX).with_root_digest());
     a.count(0..100);
     assert_eq!(a.drain(&mut b), [[1, 0], [2, 0], [0, 100]]);
     a.count(50..150);
     a.drain(&mut b);
-    // A version that b already has must leave its summary unchanged.
+    // A version that b already has must leave its root digest unchanged.
     b.merge([(a.table.entries.keys().nth(60).unwrap().to_string(), [1, 1])]);
     a.table.scans.take();
     b.table.scans.take();
@@ -394,13 +394,13 @@ fn changes_before_a_pass_and_dropped_ones_are_not_sent_twice() {
 }
 
 #[test]
-fn digest_covers_keys_and_a_summary_has_no_entries() {
-    let mut a = Node::new("a", |_| ()).with_summary();
+fn digest_covers_keys_and_a_root_digest_has_no_entries() {
+    let mut a = Node::new("a", |_| ()).with_root_digest();
     let mut b = Node::new("a", |_| ());
     a.count([0, 1, 3]);
     b.count([0, 2, 3]);
     let Some(Message::Compare(ranges)) = a.send(&mut b) else {
-        panic!("the summary comes first");
+        panic!("the root digest comes first");
     };
     assert_eq!(
         (&*ranges[0].first, &*ranges[0].last, ranges[0].len),

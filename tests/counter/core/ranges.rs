@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use crate::protocol::{ENTRY_BYTES, Node};
 
 fn pair(adjust: impl Fn(&mut Config)) -> [Node; 2] {
-    ["a", "b"].map(|name| Node::new(name, &adjust).with_summary())
+    ["a", "b"].map(|name| Node::new(name, &adjust).with_root_digest())
 }
 
 /// Returns the numbers of ranges and of entries that a new connection sends in all.
@@ -73,7 +73,7 @@ fn message_has_a_bounded_number_and_size_of_coarse_ranges() {
         });
         a.count(0..300);
         let sizes = a.drain(&mut b);
-        // The summary comes first, and a page and its entries follow each message of coarse ranges.
+        // The root digest comes first, and a page and its entries follow each message of coarse ranges.
         assert_eq!([sizes[1][0], sizes[4][0]], expected, "{sizes:?}");
     }
 }
@@ -87,7 +87,7 @@ fn coarse_range_ends_at_the_size_of_a_page() {
     a.count(0..25);
     a.send(&mut b);
     let Some(Message::Compare(ranges)) = a.send(&mut b) else {
-        panic!("coarse ranges follow the summary");
+        panic!("coarse ranges follow the root digest");
     };
     assert!(ranges.iter().map(|range| range.len).eq([10, 10, 5]));
     assert_eq!(ranges[0].first, "");
@@ -96,14 +96,14 @@ fn coarse_range_ends_at_the_size_of_a_page() {
 
 #[test]
 fn fresh_counts_and_the_pass_take_turns() {
-    for has_summary in [false, true] {
+    for has_root_digest in [false, true] {
         let [mut a, mut b] = ["a", "b"].map(|name| {
             let node = Node::new(name, |config| {
                 config.coarse_len = 1;
                 config.page_bytes = 2 * ENTRY_BYTES;
             });
-            if has_summary {
-                node.with_summary()
+            if has_root_digest {
+                node.with_root_digest()
             } else {
                 node
             }
@@ -155,7 +155,7 @@ proptest! {
             config.coarse_len = coarse_lens[index];
             config.range_len = 2;
             config.page_bytes = page * ENTRY_BYTES;
-        }).with_summary());
+        }).with_root_digest());
         for (writer, keys, sender) in rounds {
             nodes[writer].replica.stop_sending(1);
             nodes[writer].count(keys);

@@ -9,7 +9,7 @@ use crate::protocol::{ENTRY_BYTES, Node};
 const SECOND: Duration = Duration::from_secs(1);
 
 fn node(name: &str) -> Node {
-    Node::new(name, |config| config.max_pending_bytes = 8 << 20).with_summary()
+    Node::new(name, |config| config.max_pending_bytes = 8 << 20).with_root_digest()
 }
 
 fn wire_bytes(message: &Message) -> usize {
@@ -120,7 +120,7 @@ fn large_queue_sends_the_last_version_of_each_key_once() {
 #[test]
 fn each_step_of_a_comparison_reads_a_slice_of_the_table() {
     let [mut a, mut b] =
-        ["a"; 2].map(|name| Node::new(name, |config| config.coarse_len = 100).with_summary());
+        ["a"; 2].map(|name| Node::new(name, |config| config.coarse_len = 100).with_root_digest());
     a.count(0..10_001);
     b.count(0..10_000);
     a.send(&mut b);
@@ -128,7 +128,7 @@ fn each_step_of_a_comparison_reads_a_slice_of_the_table() {
         assert!(a.table.visits.take() < 3000);
     }
     let Ok(message) = a.replica.next_message(1, &a.table);
-    let message = message.expect("coarse ranges follow the summary");
+    let message = message.expect("coarse ranges follow the root digest");
     assert!(a.table.visits.take() < 3000);
     let mut reply = Vec::new();
     for slice in message.clone().into_slices() {

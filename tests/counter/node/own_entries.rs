@@ -161,7 +161,7 @@ fn unpublished_counts_that_return_in_a_snapshot_count_once() {
 }
 
 #[test]
-fn returned_entries_keep_the_summary_equal_to_that_of_a_peer() {
+fn returned_entries_keep_the_root_digest_equal_to_that_of_a_peer() {
     let folder = TempDir::new().unwrap();
     let a = start(folder.path(), "a", &[]);
     add(&a, 7);

@@ -14,7 +14,7 @@ use redb::{ReadTransaction, WriteTransaction};
 use serde_json::Value;
 
 use crate::counter::node::posts::{like, reply, retweet};
-use crate::counter::tables::{self, Snapshot, Store};
+use crate::counter::tables::{self, CounterDatabase, Snapshot};
 use crate::database::schema::{Flaw, has_actions, note_actions, read_format};
 use crate::error::Error;
 use crate::stats::{delete_local, has_local, load_local, write_local};
@@ -22,7 +22,7 @@ use crate::stats::{delete_local, has_local, load_local, write_local};
 /// The identifier types of the tables. No block is stored, so the type of addresses does not matter.
 type PostIds = Text<u32>;
 
-pub(super) fn migrate(store: &mut Store, node: &str) -> Result<(), Error> {
+pub(super) fn migrate(store: &mut CounterDatabase, node: &str) -> Result<(), Error> {
     let missing = store.read(|from| {
         if has_actions(read_format(from)?.as_deref()) && !has_local(from)? {
             return Ok(None);

@@ -25,14 +25,18 @@ struct Lifetime {
 }
 
 /// A guard that registers one connection with a peer's process.
-pub(super) struct Process<'a> {
+pub(super) struct Registration<'a> {
     namesakes: &'a Namesakes,
     pub(super) name: &'a str,
     pub(super) incarnation: Incarnation,
 }
 
 impl Namesakes {
-    pub(super) fn connect<'a>(&'a self, name: &'a str, incarnation: Incarnation) -> Process<'a> {
+    pub(super) fn connect<'a>(
+        &'a self,
+        name: &'a str,
+        incarnation: Incarnation,
+    ) -> Registration<'a> {
         let mut names = locked(&self.0);
         let processes = names.entry(name.to_owned()).or_default();
         let lifetime = processes.entry(incarnation).or_insert_with(|| Lifetime {
@@ -42,7 +46,7 @@ impl Namesakes {
             is_reported: false,
         });
         lifetime.connections += 1;
-        Process {
+        Registration {
             namesakes: self,
             name,
             incarnation,
@@ -50,7 +54,7 @@ impl Namesakes {
     }
 }
 
-impl Process<'_> {
+impl Registration<'_> {
     /// Returns whether another process of this name has a connection.
     pub(super) fn has_namesake(&self) -> bool {
         locked(&self.namesakes.0)[self.name].len() > 1
@@ -78,7 +82,7 @@ impl Process<'_> {
     }
 }
 
-impl Drop for Process<'_> {
+impl Drop for Registration<'_> {
     fn drop(&mut self) {
         let mut names = locked(&self.namesakes.0);
         let processes = names.get_mut(self.name).expect("the guard is registered");

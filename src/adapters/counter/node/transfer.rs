@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use concord_counter::process::Incoming;
 use concord_counter::transfer::{Incarnation, Lag, Message, Origin, Reply};
 
-use super::namesakes::Process;
+use super::namesakes::Registration;
 use super::wire::{self, Handshake, Piece};
 use super::{Event, Recorder, Shared, pieces};
 use crate::counter::failure::CallError;
@@ -101,14 +101,14 @@ impl Shared {
             self.bypass(incarnation);
             return ended;
         }
-        let process = self.namesakes.connect(peer, incarnation);
-        if process.has_namesake() {
+        let registration = self.namesakes.connect(peer, incarnation);
+        if registration.has_namesake() {
             let _engine = self.counter.locked();
             self.probes.fetch_add(1, Relaxed);
             self.counter.signals.changed.notify_all();
         }
         let mut has_started = false;
-        let ended = self.send(link, &process, || has_started = true);
+        let ended = self.send(link, &registration, || has_started = true);
         if has_started {
             let timeout = self.limits.connections.timeouts.idle;
             let mut engine = self.counter.locked();
@@ -122,12 +122,12 @@ impl Shared {
     fn send(
         &self,
         link: &mut Link,
-        process: &Process<'_>,
+        registration: &Registration<'_>,
         mut on_start: impl FnMut(),
     ) -> Result<Infallible, ConnectionError> {
         let (limits, changed) = (self.limits.connections, &self.counter.signals.changed);
         link.limit(limits.timeouts.progress)?;
-        let peer = process.incarnation;
+        let peer = registration.incarnation;
         let mut is_active = false;
         let earlier = self.counter.staging.cache().sweep_end();
         let mut probes = self.probes.load(Relaxed);
@@ -178,11 +178,12 @@ impl Shared {
             drop(engine);
             let message = message.map_err(|error| self.fail(&error))?;
             let asked_at = Instant::now();
-            let Some(reply) = self.round_trip(link, process, message.as_ref(), is_kept)? else {
+            let Some(reply) = self.round_trip(link, registration, message.as_ref(), is_kept)?
+            else {
                 continue;
             };
-            if process.confirm(asked_at) {
-                (self.tell)(Event::DuplicateName(process.name));
+            if registration.confirm(asked_at) {
+                (self.tell)(Event::DuplicateName(registration.name));
             }
             if let Some(message) = message {
                 self.traffic
@@ -200,11 +201,11 @@ impl Shared {
     fn round_trip(
         &self,
         link: &mut Link,
-        process: &Process<'_>,
+        registration: &Registration<'_>,
         message: Option<&Message>,
         is_kept: bool,
     ) -> Result<Option<Vec<u8>>, ConnectionError> {
-        let peer = process.incarnation;
+        let peer = registration.incarnation;
         let frame = message.map(wire::encode).unwrap_or_default();
         let reply = if is_kept {
             pieces::send(link, &frame)
@@ -221,7 +222,7 @@ impl Shared {
                 let mut engine = self.counter.locked();
                 engine
                     .replica
-                    .suspend_sending(process.name, peer, Duration::ZERO);
+                    .suspend_sending(registration.name, peer, Duration::ZERO);
                 engine.replica.start_sending_slowly(peer);
             }
             _ => {}
@@ -331,7 +332,7 @@ impl Shared {
             Message::Merge { .. } => Vec::new(),
         };
         traffic.entries_received.fetch_add(entries, Relaxed);
-        // A summary is a range without entries.
+        // A root digest is a range without entries.
         if entries > 0 || range_lens.iter().any(|len| *len > 0) {
             traffic.heard.fetch_add(1, Relaxed);
         }

@@ -5,8 +5,8 @@ use std::sync::OnceLock;
 use smol_str::SmolStr;
 
 use super::Counter;
+use super::probe_map::{ProbeMap, Row};
 use super::sub_counter::Slot;
-use super::table::{Row, Table};
 use crate::path::{KeyHasher, is_same};
 
 /// The position of a key in the order of insertion.
@@ -15,7 +15,7 @@ pub(super) type KeyId = u32;
 #[derive(Clone)]
 pub(super) struct KeyMap {
     /// Keys and counters are in the table itself, which saves a cache miss among many keys.
-    table: Table<SmolStr, Counter>,
+    table: ProbeMap<SmolStr, Counter>,
     /// The place in `table` of each id.
     places: Vec<usize>,
     hasher: KeyHasher,
@@ -34,7 +34,7 @@ struct Order {
 impl KeyMap {
     pub(super) fn new(hasher: KeyHasher) -> Self {
         Self {
-            table: Table::default(),
+            table: ProbeMap::default(),
             places: Vec::new(),
             hasher,
             order: OnceLock::new(),

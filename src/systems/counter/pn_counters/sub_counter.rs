@@ -7,7 +7,7 @@ use foldhash::fast::FixedState;
 use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 
 use super::key_map::{KeyId, KeyMap};
-use super::table::Table;
+use super::probe_map::ProbeMap;
 use crate::Direction;
 use crate::transfer::Version;
 
@@ -28,7 +28,7 @@ pub(super) struct Slot(pub(super) u32);
 #[derive(Clone, Default)]
 pub(super) struct SubCounters {
     pub(super) list: Vec<SubCounter>,
-    positions: Table<Slot, u32>,
+    positions: ProbeMap<Slot, u32>,
     /// The positions in the order of a delta. A new sub-counter discards this cache.
     order: OnceLock<Vec<u32>>,
 }

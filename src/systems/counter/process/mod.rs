@@ -41,7 +41,7 @@ pub use store::{Append, Fold, Store};
 use super::shell::{Counted, Live};
 use crate::path::KeyHasher;
 use crate::sync::Arc;
-use crate::transfer::{Cache, Config, Entries, Replica, Summary, Table, Ticket, Version};
+use crate::transfer::{Cache, Config, Entries, Replica, RootDigest, Table, Ticket, Version};
 use crate::{DataKey, Direction};
 
 /// The result of a call on a process with the store `S`.
@@ -178,10 +178,10 @@ impl<S: Store> Process<S> {
         let mut replica = Replica::new(options.config);
         let alerts = Alerts::default();
         let mut cache = Cache::new(replica.config(), budget.counters);
-        let mut summary = Summary::default();
+        let mut root_digest = RootDigest::default();
         storage.scan("", &mut |key, version| {
             cache.preload(key, version);
-            summary.replace(key, Version::default(), version);
+            root_digest.replace(key, Version::default(), version);
             alerts.note_total(version.total);
             ControlFlow::Continue(())
         })?;
@@ -189,7 +189,7 @@ impl<S: Store> Process<S> {
         if !cache.has_all() {
             storage.store.expect_lookups()?;
         }
-        replica.set_summary(summary);
+        replica.set_root_digest(root_digest);
         Ok(Self {
             replica,
             storage,

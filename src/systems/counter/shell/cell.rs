@@ -3,7 +3,7 @@
 use crossbeam_utils::CachePadded;
 
 use super::counts::{Counts, Owner};
-use super::single::{Arena, Node, Single, Singles};
+use super::single::{Arena, Link, Single, Singles};
 use crate::keys::saturate;
 use crate::sync::{Arc, OnceLock, SeqCstU64, SmallMutex, fence, lock_small};
 use crate::{DataKey, Direction};
@@ -48,9 +48,9 @@ impl Cell {
         self.side(direction).hand_out(tell)
     }
 
-    /// Returns a single-writer count that the calling thread owns until [`Node::leave`]. Reuses a released count, or
+    /// Returns a single-writer count that the calling thread owns until [`Link::leave`]. Reuses a released count, or
     /// allocates one in `arena`.
-    pub(super) fn take_single(&self, direction: Direction, arena: &mut Arena) -> Arc<Node> {
+    pub(super) fn take_single(&self, direction: Direction, arena: &mut Arena) -> Arc<Link> {
         let make = || {
             let (count, block) = arena.make(self.owner(direction));
             if let Some(block) = block {
@@ -154,7 +154,7 @@ struct SideState {
 /// A thread's atomic count, padded to its own cache line.
 pub(super) type PaddedSlot = CachePadded<Slot>;
 
-/// A list node with the atomic count of one handle, or of several that share it.
+/// A list link with the atomic count of one handle, or of several that share it.
 #[derive(Debug)]
 pub(super) struct Slot {
     pub(super) count: SeqCstU64,
@@ -243,13 +243,13 @@ impl Side {
         shared
     }
 
-    fn take_single(&self, make: impl FnOnce() -> Single) -> Arc<Node> {
+    fn take_single(&self, make: impl FnOnce() -> Single) -> Arc<Link> {
         let mut admin = lock_small(&self.admin);
         self.singles.take().unwrap_or_else(|| {
-            let node = self.singles.append(make());
+            let link = self.singles.append(make());
             admin.singles += 1;
             self.visit(&admin);
-            node
+            link
         })
     }
 

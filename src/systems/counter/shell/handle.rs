@@ -1,7 +1,7 @@
 //! Handles that increment, decrement or read one counter without looking up its key.
 
 use super::cell::{Cell, PaddedSlot};
-use super::single::{Arena, Node, Single};
+use super::single::{Arena, Link, Single};
 use crate::Direction;
 use crate::sync::{Arc, on_drop};
 
@@ -49,16 +49,16 @@ impl Clone for Handle {
 #[derive(Debug)]
 pub struct LocalHandle {
     count: Single,
-    /// The list node that reserves `count` for this handle until it is dropped.
-    node: Arc<Node>,
+    /// The list link that reserves `count` for this handle until it is dropped.
+    link: Arc<Link>,
     cell: Arc<Cell>,
 }
 
 impl LocalHandle {
     pub(super) fn new(cell: Arc<Cell>, direction: Direction) -> Self {
-        let node = cell.take_single(direction, &mut Arena::default());
-        let count = node.count().clone();
-        Self { count, node, cell }
+        let link = cell.take_single(direction, &mut Arena::default());
+        let count = link.count().clone();
+        Self { count, link, cell }
     }
 
     /// Counts one increment or decrement in memory, with a load and a store (CTR-8 steps 1 and 3; the flush is step 2).
@@ -76,7 +76,7 @@ impl LocalHandle {
 
 impl Drop for LocalHandle {
     fn drop(&mut self) {
-        on_drop(|| self.node.leave());
+        on_drop(|| self.link.leave());
     }
 }
 

@@ -6,7 +6,7 @@ use super::cell::Cell;
 use super::counts::Counts;
 use super::flush::{Flush, Flushed};
 use super::handle::{Handle, LocalHandle, Reader};
-use super::writer::{Lane, Writer};
+use super::writer::{Lane, ThreadWriter};
 use crate::path::KeyHasher;
 use crate::sync::{Arc, Mutex, lock};
 use crate::{DataKey, Direction, path};
@@ -34,7 +34,7 @@ pub struct Live {
 #[derive(Debug)]
 struct Shared {
     hasher: KeyHasher,
-    table: Mutex<Table>,
+    table: Mutex<CellIndex>,
     flushed: Mutex<Flushed>,
     /// The key caches of dropped writers, which new writers reuse.
     lanes: Mutex<Vec<Lane>>,
@@ -43,7 +43,7 @@ struct Shared {
 
 /// The in-memory counts (cells) of all counters, indexed by key and listed in order of first use.
 #[derive(Debug, Default)]
-pub(super) struct Table {
+pub(super) struct CellIndex {
     /// A hash index from each counter's key to its position in `cells`.
     index: HashTable<usize>,
     pub(super) cells: Vec<Arc<Cell>>,
@@ -66,7 +66,7 @@ impl Live {
         let shared = Shared {
             hasher: KeyHasher::new(seed),
             counts: Arc::new(Counts::default()),
-            table: Mutex::new(Table::default()),
+            table: Mutex::new(CellIndex::default()),
             flushed: Mutex::new(Flushed::default()),
             lanes: Mutex::new(Vec::new()),
         };
@@ -86,8 +86,8 @@ impl Live {
     }
 
     /// Returns a writer with which one thread counts by key.
-    pub fn writer(&self) -> Writer {
-        Writer::new(self.clone())
+    pub fn writer(&self) -> ThreadWriter {
+        ThreadWriter::new(self.clone())
     }
 
     /// Returns a reader for `key`. This takes a lock and may allocate, so reuse the reader.
@@ -146,7 +146,7 @@ impl Live {
         &self.shared.counts
     }
 
-    pub(super) fn with_table<T>(&self, use_table: impl FnOnce(&Table) -> T) -> T {
+    pub(super) fn with_table<T>(&self, use_table: impl FnOnce(&CellIndex) -> T) -> T {
         use_table(&lock(&self.shared.table))
     }
 
@@ -173,7 +173,7 @@ impl Live {
     }
 }
 
-impl Table {
+impl CellIndex {
     fn find(&self, path: &str, hash: u64) -> Option<Arc<Cell>> {
         let is_it = |at: &usize| path::strip(self.cells[*at].key.as_str()) == path;
         let at = self.index.find(hash, is_it)?;

@@ -7,7 +7,7 @@
 //! 1993. The interleaving tests compile and check these same files.
 //!
 //! A [`Live`] holds one incarnation's counts by data key and direction, and the merged sums of all other sub-counters.
-//! Threads count with a [`Handle`] or a [`Writer`], and read with a [`Reader`]. A [`Flush`] makes the totals durable,
+//! Threads count with a [`Handle`] or a [`ThreadWriter`], and read with a [`Reader`]. A [`Flush`] makes the totals durable,
 //! usually through a [`GroupCommit`].
 //!
 //! # Memory ordering
@@ -30,4 +30,4 @@ pub use commit::GroupCommit;
 pub use flush::{Counted, Flush};
 pub use handle::{Handle, LocalHandle, Reader};
 pub use live::Live;
-pub use writer::Writer;
+pub use writer::ThreadWriter;

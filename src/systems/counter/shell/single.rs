@@ -116,15 +116,15 @@ impl Arena {
 /// An append-only list of the single-writer counts for one direction of a data key.
 #[derive(Debug)]
 pub(super) struct Singles {
-    first: OnceLock<Arc<Node>>,
+    first: OnceLock<Arc<Link>>,
 }
 
 #[derive(Debug)]
-pub(super) struct Node {
+pub(super) struct Link {
     count: Single,
     /// Whether a thread owns this count: 0 or 1.
     taken: AtomicU64,
-    next: OnceLock<Arc<Node>>,
+    next: OnceLock<Arc<Link>>,
 }
 
 impl Singles {
@@ -137,44 +137,44 @@ impl Singles {
     /// Returns the sum of the first `counts` single-writer counts in the list.
     #[inline]
     pub(super) fn sum(&self, counts: u64) -> u64 {
-        let mut node = &self.first;
+        let mut link = &self.first;
         let mut sum = 0_u64;
         for _ in 0..counts {
-            let at = node.get().expect("counts are told once they are there");
+            let at = link.get().expect("counts are told once they are there");
             sum = sum.wrapping_add(at.count.load());
-            node = &at.next;
+            link = &at.next;
         }
         sum
     }
 
     /// Reserves and returns a count that its previous thread has released, if any. Only one thread at a time may call
     /// this.
-    pub(super) fn take(&self) -> Option<Arc<Node>> {
-        let left = self.nodes().find(|node| !node.is_taken())?;
+    pub(super) fn take(&self) -> Option<Arc<Link>> {
+        let left = self.links().find(|link| !link.is_taken())?;
         left.taken.store(1, Ordering::Relaxed);
         Some(Arc::clone(left))
     }
 
     /// Appends a count to the list, reserved for the calling thread. Only one thread at a time may call this.
-    pub(super) fn append(&self, count: Single) -> Arc<Node> {
-        let node = Arc::new(Node {
+    pub(super) fn append(&self, count: Single) -> Arc<Link> {
+        let link = Arc::new(Link {
             count,
             taken: AtomicU64::new(1),
             next: OnceLock::new(),
         });
-        let last = self.nodes().last();
+        let last = self.links().last();
         let end = last.map_or(&self.first, |last| &last.next);
-        let set = end.set(Arc::clone(&node));
+        let set = end.set(Arc::clone(&link));
         assert!(set.is_ok(), "one thread at a time appends");
-        node
+        link
     }
 
-    fn nodes(&self) -> impl Iterator<Item = &Arc<Node>> {
-        std::iter::successors(self.first.get(), |node| node.next.get())
+    fn links(&self) -> impl Iterator<Item = &Arc<Link>> {
+        std::iter::successors(self.first.get(), |link| link.next.get())
     }
 }
 
-impl Node {
+impl Link {
     #[inline]
     pub(super) fn count(&self) -> &Single {
         &self.count

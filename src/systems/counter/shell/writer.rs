@@ -14,7 +14,7 @@ use crate::{DataKey, Direction, KeyError, path};
 ///
 /// A key costs the same with and without its leading slash.
 #[derive(Debug)]
-pub struct Writer {
+pub struct ThreadWriter {
     live: Live,
     /// A copy of the table's, which saves an indirection.
     hasher: KeyHasher,
@@ -35,7 +35,7 @@ struct Known {
     counts: [Option<Single>; 2],
 }
 
-impl Writer {
+impl ThreadWriter {
     pub(super) fn new(live: Live) -> Self {
         let lane = live.take_lane();
         let hasher = live.hasher().clone();
@@ -54,7 +54,7 @@ impl Writer {
     /// Counts a decrement of `key`.
     ///
     /// # Errors
-    /// As [`Writer::increment`].
+    /// As [`ThreadWriter::increment`].
     #[inline(always)]
     pub fn decrement(&mut self, key: &str) -> Result<(), KeyError> {
         self.bump(Direction::Decr, key)
@@ -94,7 +94,7 @@ impl Writer {
     }
 }
 
-impl Drop for Writer {
+impl Drop for ThreadWriter {
     fn drop(&mut self) {
         let lane = std::mem::take(&mut self.lane);
         on_drop(|| self.live.leave_lane(lane));

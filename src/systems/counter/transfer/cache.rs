@@ -21,9 +21,9 @@ use super::listing::{self, Listing};
 use super::peer_versions::{CELL_BYTES, PeerVersions, WriterId};
 use super::record::Record;
 use super::replica::Config;
+use super::root_digest::RootDigest;
 use super::slot::Slot;
 use super::slots::{SLOT_BYTES, Slots};
-use super::summary::Summary;
 use super::table::{Table, Visitor};
 use crate::keys::{Place, place, prefix_of, push_prefix, split_prefix};
 use crate::{DataKey, Direction, path};
@@ -99,7 +99,7 @@ struct Staged {
 
 /// The process that writes an entry.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-enum Writer {
+enum WrittenBy {
     Own,
     Peer(WriterId),
     /// A process whose versions only the table has.
@@ -127,7 +127,7 @@ pub struct Cached<'a> {
 pub struct Published {
     /// The entries, which are not yet sorted.
     pub(super) entries: Entries,
-    pub(super) summary_change: Summary,
+    pub(super) root_digest_change: RootDigest,
 }
 
 impl Cache {
@@ -166,18 +166,18 @@ impl Cache {
     }
 
     /// Returns the writer whose store keys end with `name`.
-    fn writer_named(&mut self, name: &str) -> Writer {
+    fn writer_named(&mut self, name: &str) -> WrittenBy {
         if name == self.writer {
-            return Writer::Own;
+            return WrittenBy::Own;
         }
         // The earlier generations of this node write no more, and each action has a name of its own.
         let own_node = self.writer.trim_end_matches(|digit| digit != '/');
         if name.starts_with(own_node) || is_shared(name) {
-            return Writer::Unlisted;
+            return WrittenBy::Unlisted;
         }
         self.peer_versions
             .writer(name)
-            .map_or(Writer::Unlisted, Writer::Peer)
+            .map_or(WrittenBy::Unlisted, WrittenBy::Peer)
     }
 
     /// Adds an entry of the table to a counter that has just entered the cache.
@@ -185,17 +185,19 @@ impl Cache {
         &mut self,
         position: u32,
         direction: Direction,
-        writer: Writer,
+        writer: WrittenBy,
         version: Version,
     ) {
         self.slots.resize(position, |slot| match writer {
-            Writer::Own => {
+            WrittenBy::Own => {
                 slot.set_own(direction, version);
                 slot.set_published(direction, version);
             }
-            Writer::Peer(_) | Writer::Unlisted => slot.replace_other(direction, 0, version.total),
+            WrittenBy::Peer(_) | WrittenBy::Unlisted => {
+                slot.replace_other(direction, 0, version.total)
+            }
         });
-        if let Writer::Peer(id) = writer {
+        if let WrittenBy::Peer(id) = writer {
             self.peer_versions.set(position, id, direction, version);
         }
     }
@@ -503,7 +505,7 @@ impl Cache {
                 push_prefix(direction, path, key);
                 key.push_str(&self.writer);
             });
-            published.summary_change.replace(key, old, new);
+            published.root_digest_change.replace(key, old, new);
             self.unpublished[position as usize / 64] &= !(1 << (position % 64));
             self.unpublished_bytes -= entry_bytes(path.len(), &self.writer);
             self.slots

@@ -79,7 +79,7 @@ impl Message {
 /// [`Message::Merge`].
 pub type Reply = Vec<bool>;
 
-/// A summary of the sender's entries from `first` to `last`, inclusive.
+/// A digest of the sender's entries from `first` to `last`, inclusive.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct RangeDigest {
     pub first: String,

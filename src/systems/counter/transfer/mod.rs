@@ -22,10 +22,10 @@ mod record;
 mod relay;
 mod repair;
 mod replica;
+mod root_digest;
 mod sender;
 mod slot;
 mod slots;
-mod summary;
 mod table;
 mod window;
 
@@ -40,7 +40,7 @@ pub use ownership::Ticket;
 pub use record::{Record, Replay};
 pub use repair::{KeyRange, Rebuild};
 pub use replica::{Config, Incarnation, Merged, Origin, Replica, Update};
-pub use summary::Summary;
+pub use root_digest::RootDigest;
 pub use table::{Table, Visitor};
 
 /// The number of entries after which a step of a transfer ends, because a node's clients wait for each step.

@@ -34,7 +34,7 @@ pub(super) struct WriterId(u32);
 #[derive(Clone, Debug)]
 pub(super) struct PeerVersions {
     ids: HashMap<Box<str>, WriterId, FixedState>,
-    writers: Vec<Writer>,
+    writers: Vec<WriterState>,
     list_bytes: usize,
     max_list_bytes: usize,
     /// The lanes of each page of positions.
@@ -46,7 +46,7 @@ pub(super) struct PeerVersions {
 }
 
 #[derive(Clone, Hash, Debug)]
-struct Writer {
+struct WriterState {
     /// Whether each of its entries of a cached counter has a cell.
     is_complete: bool,
     heard_at: u64,
@@ -111,7 +111,7 @@ impl PeerVersions {
         let id = WriterId(self.writers.len() as u32);
         self.list_bytes = list_bytes;
         self.ids.insert(name.into(), id);
-        self.writers.push(Writer {
+        self.writers.push(WriterState {
             is_complete: true,
             heard_at: 0,
             lanes: [0; 2],
@@ -267,7 +267,7 @@ impl Hash for PeerVersions {
 }
 
 /// Records that a cell is about to be lost, although its counter stays cached.
-fn forget(cell: &Cell, writers: &mut [Writer]) {
+fn forget(cell: &Cell, writers: &mut [WriterState]) {
     if cell.owner != FREE.owner {
         writers[cell.owner as usize / 2].is_complete = false;
     }

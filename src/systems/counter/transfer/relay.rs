@@ -15,20 +15,20 @@ use super::message::{Message, RangeDigest};
 use super::replica::Incarnation;
 
 /// The last two segments of the store keys that one process writes, each with a leading slash.
-pub(super) type Writer = Arc<str>;
+pub(super) type WriterSuffix = Arc<str>;
 
 /// A replica's own writer, and its sources.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Report {
-    pub(super) writer: Writer,
-    pub(super) sources: Vec<Writer>,
+    pub(super) writer: WriterSuffix,
+    pub(super) sources: Vec<WriterSuffix>,
 }
 
 impl Report {
     /// Encodes the report as ranges that end before they begin, which a receiver that knows no reports just answers.
     pub(super) fn message(&self) -> Message {
         let writers = std::iter::once(&self.writer).chain(&self.sources);
-        let range = |writer: &Writer| RangeDigest {
+        let range = |writer: &WriterSuffix| RangeDigest {
             first: writer.to_string(),
             last: String::new(),
             len: 0,
@@ -61,7 +61,7 @@ pub(super) struct Sources(Vec<Source>);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Source {
-    writer: Writer,
+    writer: WriterSuffix,
     has_omitted: bool,
 }
 
@@ -87,7 +87,7 @@ impl Sources {
     }
 
     /// Replaces the sources. Returns whether the receiver has lost one whose entries were omitted.
-    pub(super) fn replace(&mut self, writers: &[Writer]) -> bool {
+    pub(super) fn replace(&mut self, writers: &[WriterSuffix]) -> bool {
         let old = std::mem::take(&mut self.0);
         let mut omitted = old.iter().filter(|source| source.has_omitted);
         for writer in writers {

@@ -16,10 +16,10 @@ use super::entries::{Changes, Entries, Version, sorted};
 use super::message::{Message, RangeDigest, Reply};
 use super::prefetch::Prefetched;
 use super::ranges::CoarseRanges;
-use super::relay::{Bypass, Report, Writer};
+use super::relay::{Bypass, Report, WriterSuffix};
 use super::repair::KeyRange;
+use super::root_digest::RootDigest;
 use super::sender::{Context, Sender, Suspension};
-use super::summary::Summary;
 use super::table::{self, Table};
 use crate::keys::{self, Place, place, push_writer, saturate};
 use crate::{DataKey, Direction, Generation};
@@ -56,7 +56,7 @@ pub struct Config {
     pub page_bytes: usize,
     /// The maximum number of entries that one range digest covers.
     pub range_len: usize,
-    /// The mean number of entries in a coarse range, with which a replica that has a summary begins a pass (CTR-39).
+    /// The mean number of entries in a coarse range, with which a replica that has a root digest begins a pass (CTR-39).
     #[serde(skip)]
     pub coarse_len: u64,
     /// The maximum memory, in bytes, for the digests of coarse ranges. Each pass reads the other ranges again.
@@ -172,9 +172,9 @@ pub struct Replica {
     /// The ranges in which damage may have destroyed entries, until the repair ends (CTR-31).
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) lost: Vec<KeyRange>,
-    /// The summary of the table, if the driver has supplied it (CTR-37).
+    /// The root digest of the table, if the driver has supplied it (CTR-37).
     #[serde(skip_serializing_if = "Option::is_none")]
-    summary: Option<Summary>,
+    root_digest: Option<RootDigest>,
     #[serde(skip_serializing_if = "CoarseRanges::is_empty")]
     coarse: CoarseRanges,
     /// The last report of each incoming connection that has sent one, and the process that sent it (CTR-40).
@@ -195,7 +195,7 @@ impl Replica {
             depths: SortedMap::new(),
             required: Vec::new(),
             lost: Vec::new(),
-            summary: None,
+            root_digest: None,
             coarse: CoarseRanges::default(),
             reports: SortedMap::new(),
             bypasses: Vec::new(),
@@ -203,10 +203,10 @@ impl Replica {
         }
     }
 
-    /// Sets the summary of the table, which the replica then keeps current. A pass then ends at once if the peer's
-    /// summary is equal (CTR-37), and otherwise compares coarse ranges first (CTR-39).
-    pub fn set_summary(&mut self, summary: Summary) {
-        self.summary = Some(summary);
+    /// Sets the root digest of the table, which the replica then keeps current. A pass then ends at once if the peer's
+    /// root digest is equal (CTR-37), and otherwise compares coarse ranges first (CTR-39).
+    pub fn set_root_digest(&mut self, root_digest: RootDigest) {
+        self.root_digest = Some(root_digest);
     }
 
     /// Returns the replica's identity and limits.
@@ -251,8 +251,8 @@ impl Replica {
 
     /// Queues the versions that a [`Cache`](super::Cache) has committed for the peers, and returns them for the table.
     pub fn publish(&mut self, published: Published) -> Entries {
-        if let Some(summary) = &mut self.summary {
-            summary.apply(published.summary_change);
+        if let Some(root_digest) = &mut self.root_digest {
+            root_digest.apply(published.root_digest_change);
         }
         let entries = sorted(published.entries);
         self.enqueue(&entries, None);
@@ -275,9 +275,9 @@ impl Replica {
         origin: Option<Incarnation>,
     ) -> Merged {
         entries.retain_newer(&mut stored);
-        if let Some(summary) = &mut self.summary {
+        if let Some(root_digest) = &mut self.root_digest {
             for ((key, new), old) in entries.iter().zip(&stored) {
-                summary.replace(key, *old, new);
+                root_digest.replace(key, *old, new);
             }
         }
         self.enqueue(&entries, origin);
@@ -451,7 +451,7 @@ impl Replica {
             depth: self.depth(),
             new_report: self.new_report_for(peer),
             config: &self.config,
-            summary: self.summary,
+            root_digest: self.root_digest,
             coarse: &mut self.coarse,
         };
         let sender = self.senders.get_mut(&peer);
@@ -462,7 +462,7 @@ impl Replica {
     /// has that report. A replica that has a single peer reports nothing, since nobody can relay to it or for it.
     fn new_report_for(&self, peer: Incarnation) -> Option<Report> {
         let last = self.senders.get(&peer)?.last_report();
-        if self.summary.is_none() || (last.is_none() && self.connected_senders().count() < 2) {
+        if self.root_digest.is_none() || (last.is_none() && self.connected_senders().count() < 2) {
             return None;
         }
         // A writer is a source only after its first pass, so that omissions concern no count from before it connected.
@@ -488,7 +488,8 @@ impl Replica {
     /// older report, so only the sources in all of them count.
     fn update_sources(&mut self, peer: Incarnation) {
         let reports = self.reports.values().filter(|(origin, _)| *origin == peer);
-        let reported: Vec<&Vec<Writer>> = reports.map(|(_, report)| &report.sources).collect();
+        let reported: Vec<&Vec<WriterSuffix>> =
+            reports.map(|(_, report)| &report.sources).collect();
         let mut writers = reported.first().map_or(Vec::new(), |first| first.to_vec());
         writers.retain(|writer| reported.iter().all(|sources| sources.contains(writer)));
         if let Some(sender) = self.senders.get_mut(&peer) {
@@ -608,9 +609,9 @@ impl Replica {
         ranges: &[RangeDigest],
         table: &dyn Table<Error = E>,
     ) -> Result<Reply, E> {
-        let summary = self.summary.map(Summary::range);
-        let differs = ranges.iter().map(|range| match &summary {
-            Some(summary) if range == summary => Ok(false),
+        let root_digest = self.root_digest.map(RootDigest::range);
+        let differs = ranges.iter().map(|range| match &root_digest {
+            Some(root_digest) if range == root_digest => Ok(false),
             Some(_) => self.coarse.differs(range, table, &self.config),
             None => range.differs(table),
         });

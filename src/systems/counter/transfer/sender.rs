@@ -13,9 +13,9 @@ use super::entries::Entries;
 use super::message::{Message, RangeDigest};
 use super::queue::Queue;
 use super::ranges::{CoarseRanges, successor};
-use super::relay::{Report, Sources, Writer};
+use super::relay::{Report, Sources, WriterSuffix};
 use super::replica::Config;
-use super::summary::Summary;
+use super::root_digest::RootDigest;
 use super::table::{self, Table};
 use super::window::Window;
 
@@ -29,8 +29,8 @@ const WINDOWS_PER_PAGE: usize = 8;
 /// differs, and sends every later change. One message is in flight at a time, so changes accumulate while the peer is
 /// busy.
 ///
-/// A pass narrows the differences down in steps: the summary, coarse ranges, and the fine ranges of a page. A replica
-/// without a summary begins with the last step.
+/// A pass narrows the differences down in steps: the root digest, coarse ranges, and the fine ranges of a page. A replica
+/// without a root digest begins with the last step.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Sender {
     /// Whether a new pass is needed: at the start, and after changes were dropped or omitted in vain.
@@ -89,7 +89,7 @@ struct Span {
 /// The kind of message that awaits its reply.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum InFlight {
-    Summary,
+    RootDigest,
     CoarseRanges(Vec<Span>),
     /// The digests of the entries of the page at these indices.
     Page(Vec<Range<usize>>),
@@ -101,7 +101,7 @@ enum InFlight {
 pub(super) struct Context<'a> {
     pub(super) config: &'a Config,
     pub(super) depth: u8,
-    pub(super) summary: Option<Summary>,
+    pub(super) root_digest: Option<RootDigest>,
     pub(super) coarse: &'a mut CoarseRanges,
     /// The replica's report, if it differs from the last one that was sent.
     pub(super) new_report: Option<Report>,
@@ -118,7 +118,7 @@ impl Sender {
     fn has_begun_pass(&self) -> bool {
         let is_comparing = matches!(
             self.in_flight,
-            Some(InFlight::Summary | InFlight::CoarseRanges(_))
+            Some(InFlight::RootDigest | InFlight::CoarseRanges(_))
         );
         is_comparing || self.has_coarse_ranges() || !self.spans.is_empty()
     }
@@ -172,7 +172,7 @@ impl Sender {
     }
 
     /// Sets the writers from which the peer receives directly (CTR-40).
-    pub(super) fn set_sources(&mut self, writers: &[Writer]) {
+    pub(super) fn set_sources(&mut self, writers: &[WriterSuffix]) {
         let has_lost_source = self.sources.replace(writers);
         self.needs_pass |= has_lost_source;
     }
@@ -203,7 +203,7 @@ impl Sender {
             self.window.note_lost();
         }
         match self.in_flight.take_if(|_| self.kept.is_none()) {
-            Some(InFlight::Summary) => self.needs_pass = true,
+            Some(InFlight::RootDigest) => self.needs_pass = true,
             Some(InFlight::CoarseRanges(spans)) => self.cursor = Some(spans[0].first.clone()),
             Some(InFlight::Page(ranges)) => {
                 let page = std::mem::take(&mut self.page);
@@ -287,7 +287,7 @@ impl Sender {
             self.read_coarse_ranges(table, context.coarse, config)?;
             self.window.note_sent(self.unsent_range_bytes());
             let mut digests = std::mem::take(&mut self.unsent_ranges);
-            // A range with the whole table would only repeat the comparison of the summaries.
+            // A range with the whole table would only repeat the comparison of the root digests.
             if self.cursor.is_none() && matches!(&*digests, [only] if only.first.is_empty()) {
                 digests.clear();
                 self.spans.push_back(Span::default());
@@ -300,12 +300,16 @@ impl Sender {
             (digests, kind)
         } else {
             self.needs_pass = false;
-            if context.summary.is_none() {
+            if context.root_digest.is_none() {
                 self.spans.push_back(Span::default());
             }
             (
-                context.summary.map(Summary::range).into_iter().collect(),
-                InFlight::Summary,
+                context
+                    .root_digest
+                    .map(RootDigest::range)
+                    .into_iter()
+                    .collect(),
+                InFlight::RootDigest,
             )
         };
         self.in_flight = (!digests.is_empty()).then_some(kind);
@@ -407,7 +411,7 @@ impl Sender {
     pub(super) fn replied(&mut self, differs: &[bool]) {
         let is_different = |number: usize| differs.get(number) != Some(&false);
         match self.in_flight.take() {
-            Some(InFlight::Summary) if is_different(0) => self.cursor = Some(String::new()),
+            Some(InFlight::RootDigest) if is_different(0) => self.cursor = Some(String::new()),
             Some(InFlight::CoarseRanges(spans)) => {
                 let spans = spans.into_iter().enumerate();
                 self.spans.extend(

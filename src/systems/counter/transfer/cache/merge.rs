@@ -11,7 +11,7 @@ use super::super::message::{Message, Reply};
 use super::super::record::Record;
 use super::super::replica::{Merged, Origin, Replica};
 use super::super::table::Table;
-use super::{Cache, Writer};
+use super::{Cache, WrittenBy};
 use crate::keys::{PATH_OFFSET, prefix_of, split_prefix};
 use crate::{Direction, path};
 
@@ -30,7 +30,7 @@ struct Key {
     /// The path may not be in normal form. That needs a test only if no cached counter has it.
     path_len: usize,
     hash: u64,
-    writer: Writer,
+    writer: WrittenBy,
     /// The position of the counter, if [`Cache::stored_versions`] has found it.
     position: Option<u32>,
 }
@@ -161,7 +161,7 @@ impl Keys {
 impl Cache {
     /// Parses the keys of entries that are about to be merged.
     pub fn parse(&mut self, entries: &Entries) -> Keys {
-        let mut last: Option<(&str, Writer)> = None;
+        let mut last: Option<(&str, WrittenBy)> = None;
         let mut has_own = false;
         let mut has_actions = false;
         let keys = entries.iter().map(|(store_key, _)| {
@@ -175,9 +175,9 @@ impl Cache {
                 let name = &store_key[prefix.len()..];
                 let writer = self.writer_named(name);
                 match writer {
-                    Writer::Own => has_own = true,
-                    Writer::Peer(id) => self.peer_versions.hear(id),
-                    Writer::Unlisted => has_actions |= is_shared(name),
+                    WrittenBy::Own => has_own = true,
+                    WrittenBy::Peer(id) => self.peer_versions.hear(id),
+                    WrittenBy::Unlisted => has_actions |= is_shared(name),
                 }
                 last = Some((name, writer));
                 Some((prefix, writer))
@@ -215,7 +215,7 @@ impl Cache {
         let mut keys = keys.keys.iter().zip(entries.iter());
         keys.any(|(key, (store_key, version))| {
             key.is_some_and(|key| {
-                key.writer == Writer::Own && is_unpublished(&key, store_key, version)
+                key.writer == WrittenBy::Own && is_unpublished(&key, store_key, version)
             })
         })
     }
@@ -248,10 +248,10 @@ impl Cache {
     fn stored_version(&self, position: u32, key: &Key) -> Option<Version> {
         let slot = &self.slots[position];
         match key.writer {
-            Writer::Own => (!self.is_forked).then(|| slot.published(key.direction)),
+            WrittenBy::Own => (!self.is_forked).then(|| slot.published(key.direction)),
             _ if !slot.has_others(key.direction) => Some(Version::default()),
-            Writer::Peer(id) => self.peer_versions.get(position, id, key.direction),
-            Writer::Unlisted => None,
+            WrittenBy::Peer(id) => self.peer_versions.get(position, id, key.direction),
+            WrittenBy::Unlisted => None,
         }
     }
 
@@ -346,9 +346,9 @@ impl Cache {
                 slot.replace_other(key.direction, old.total, new.total)
             });
             match key.writer {
-                Writer::Own => self.is_forked = true,
-                Writer::Peer(id) => self.peer_versions.set(position, id, key.direction, new),
-                Writer::Unlisted => {}
+                WrittenBy::Own => self.is_forked = true,
+                WrittenBy::Peer(id) => self.peer_versions.set(position, id, key.direction, new),
+                WrittenBy::Unlisted => {}
             }
         }
     }

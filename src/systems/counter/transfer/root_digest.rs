@@ -11,9 +11,9 @@ use super::message::RangeDigest;
 
 /// The digest of a set of entries, or the difference between two such digests. The default is that of the empty set.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-pub struct Summary([u8; 16]);
+pub struct RootDigest([u8; 16]);
 
-impl Summary {
+impl RootDigest {
     /// Replaces one version of an entry by another. The default version stands for a missing entry.
     pub fn replace(&mut self, key: &str, old: Version, new: Version) {
         let key = xxh3_128(key.as_bytes());
@@ -28,7 +28,7 @@ impl Summary {
         self.0 = u128::from_be_bytes(self.0).wrapping_add(hash).to_be_bytes();
     }
 
-    /// Returns the range that stands for all entries. A receiver without summaries takes it for an empty range, and
+    /// Returns the range that stands for all entries. A receiver without root digests takes it for an empty range, and
     /// replies that it differs.
     pub(super) fn range(self) -> RangeDigest {
         RangeDigest {
@@ -52,19 +52,19 @@ fn hash(key: u128, version: Version) -> u128 {
 mod tests {
     use super::*;
 
-    fn summary(changes: &[(&str, [u64; 2], [u64; 2])]) -> Summary {
+    fn root_digest(changes: &[(&str, [u64; 2], [u64; 2])]) -> RootDigest {
         let version = |[priority, total]: [u64; 2]| Version { priority, total };
-        let mut summary = Summary::default();
+        let mut root_digest = RootDigest::default();
         for (key, old, new) in changes {
-            summary.replace(key, version(*old), version(*new));
+            root_digest.replace(key, version(*old), version(*new));
         }
-        summary
+        root_digest
     }
 
     #[test]
-    fn summary_depends_only_on_the_final_entries() {
-        let direct = summary(&[("a", [0, 0], [3, 5]), ("b", [0, 0], [1, 1])]);
-        let stepwise = summary(&[
+    fn root_digest_depends_only_on_the_final_entries() {
+        let direct = root_digest(&[("a", [0, 0], [3, 5]), ("b", [0, 0], [1, 1])]);
+        let stepwise = root_digest(&[
             ("b", [0, 0], [1, 1]),
             ("a", [0, 0], [1, 2]),
             ("a", [1, 2], [3, 5]),
@@ -73,20 +73,20 @@ mod tests {
         for other in [[2, 5], [3, 4], [5, 3], [0, 0]] {
             assert_ne!(
                 direct,
-                summary(&[("a", [0, 0], other), ("b", [0, 0], [1, 1])])
+                root_digest(&[("a", [0, 0], other), ("b", [0, 0], [1, 1])])
             );
         }
         assert_ne!(
             direct,
-            summary(&[("b", [0, 0], [3, 5]), ("a", [0, 0], [1, 1])])
+            root_digest(&[("b", [0, 0], [3, 5]), ("a", [0, 0], [1, 1])])
         );
     }
 
-    /// Nodes of different releases compare their summaries.
+    /// Nodes of different releases compare their root digests.
     #[test]
-    fn summary_is_the_sum_of_specified_hashes() {
+    fn root_digest_is_the_sum_of_specified_hashes() {
         let bytes = [xxh3_128(b"a"), (3 << 64) + 5].map(u128::to_be_bytes);
         let expected = xxh3_128(bytes.as_flattened()).to_be_bytes();
-        assert_eq!(summary(&[("a", [0, 0], [3, 5])]), Summary(expected));
+        assert_eq!(root_digest(&[("a", [0, 0], [3, 5])]), RootDigest(expected));
     }
 }

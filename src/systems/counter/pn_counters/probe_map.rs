@@ -15,7 +15,7 @@ const PROBES: usize = 8;
 
 /// A map that only grows. The *place* of a row changes when the table grows.
 #[derive(Clone)]
-pub(super) struct Table<K, V> {
+pub(super) struct ProbeMap<K, V> {
     /// For each bucket, one byte with the [`tag`] of each row, followed by zeros. The number of buckets is zero or a power
     /// of two.
     tags: Vec<u64>,
@@ -48,7 +48,7 @@ const fn mark(hash: u64) -> u8 {
     1 << (hash >> 48 & 7)
 }
 
-impl<K, V> Default for Table<K, V> {
+impl<K, V> Default for ProbeMap<K, V> {
     fn default() -> Self {
         Self {
             tags: Vec::new(),
@@ -60,7 +60,7 @@ impl<K, V> Default for Table<K, V> {
     }
 }
 
-impl<K: Ord + Clone, V> Table<K, V> {
+impl<K: Ord + Clone, V> ProbeMap<K, V> {
     /// Returns the place of `key`. `is_key` must agree with `==`.
     #[inline(always)]
     pub(super) fn find<Q>(&self, hash: u64, key: &Q, is_key: impl Fn(&K) -> bool) -> Option<usize>
@@ -194,9 +194,9 @@ mod tests {
         let one_tag = |key| key / 100;
         let scattered = |key: u64| key.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(20);
         for hash in [constant, one_bucket, one_tag, scattered] {
-            let mut table = Table::default();
+            let mut table = ProbeMap::default();
             let mut places = BTreeMap::new();
-            let find = |table: &Table<u64, u64>, key: u64| {
+            let find = |table: &ProbeMap<u64, u64>, key: u64| {
                 let compared = Cell::new(0);
                 let place = table.find(hash(key), &key, |other| {
                     compared.set(compared.get() + 1);

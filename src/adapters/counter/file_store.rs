@@ -13,25 +13,25 @@ use super::commit::CommitError;
 use super::failure::{Applied, CallError};
 use super::memory::Memory;
 use super::signals::{SLICE_PAUSE, Signals};
-use super::tables::{Snapshot, Store, write_versions};
+use super::tables::{CounterDatabase, Snapshot, write_versions};
 use super::{repair, ticket};
 use crate::database::runs::Filters;
 use crate::database::schema::Flaw;
 use crate::error::Error;
 
 /// A database as a process uses it.
-pub(super) struct Storage {
+pub(super) struct FileStore {
     /// The stored entries as of the last fold, if a scan has opened them. It must be dropped before `disk`.
     snapshot: OnceCell<Snapshot>,
     filters: Arc<Filters>,
-    pub(super) disk: Store,
+    pub(super) disk: CounterDatabase,
     pub(super) signals: Arc<Signals>,
     /// The first failed write, even if it was not part of a commit.
     pub(super) failed_write: Arc<OnceLock<CommitError>>,
 }
 
-impl Storage {
-    pub(super) fn new(disk: Store, config: &Config, memory: Memory) -> Self {
+impl FileStore {
+    pub(super) fn new(disk: CounterDatabase, config: &Config, memory: Memory) -> Self {
         let (writer, seed) = (config.writer(), config.hash_seed as u64);
         let filters = Filters::new(memory.filters(), counter_prefix, writer.as_bytes(), seed);
         Self {
@@ -65,7 +65,7 @@ impl Storage {
     }
 }
 
-impl process::Store for Storage {
+impl process::Store for FileStore {
     fn append(&mut self, record: Record, mode: Append) -> Result<(), Error> {
         match mode {
             Append::Unsynced => self.disk.append_unsynced(record.bytes()),
@@ -158,7 +158,7 @@ impl process::Store for Storage {
     }
 }
 
-impl Table for Storage {
+impl Table for FileStore {
     type Error = Error;
 
     fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Error> {
