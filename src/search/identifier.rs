@@ -365,13 +365,20 @@ pub(super) fn refuse_collision(both: &str) -> ! {
     ))
 }
 
+/// Runs `search`, or returns `None` if it ends with a [`Restart`].
+pub fn catch_restart<T>(search: impl FnOnce() -> T) -> Option<T> {
+    match catch_unwind(AssertUnwindSafe(search)) {
+        Ok(result) => Some(result),
+        Err(panic) if panic.is::<Restart>() => None,
+        Err(panic) => resume_unwind(panic),
+    }
+}
+
 /// Runs `search`, and runs it again after a [`Restart`].
 pub fn restarting<T>(search: impl Fn() -> T) -> T {
     loop {
-        match catch_unwind(AssertUnwindSafe(&search)) {
-            Ok(result) => return result,
-            Err(panic) if panic.is::<Restart>() => {}
-            Err(panic) => resume_unwind(panic),
+        if let Some(result) = catch_restart(&search) {
+            return result;
         }
     }
 }

@@ -47,6 +47,7 @@ pub mod properties;
 pub mod readable;
 pub mod reads;
 pub mod restriction;
+pub mod retry;
 pub mod sampling;
 pub mod signature;
 pub mod simulator;

@@ -12,6 +12,7 @@ mod early_end;
 mod exploration;
 pub(crate) mod extension;
 pub(crate) mod findings;
+mod order;
 pub(crate) mod plan;
 pub(crate) mod report;
 pub(crate) mod run;

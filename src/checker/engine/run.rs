@@ -3,23 +3,24 @@
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use concord_search::assurance::Comparison;
+use concord_search::assurance::{Assurance, Comparison};
 use concord_search::bfs::{Explored, SearchContext};
 use concord_search::counterexample::explanation::Saved;
 use concord_search::counterexample::path::Path;
 use concord_search::counterexample::walk::explain_violation;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
-use concord_search::identifier::restarting;
+use concord_search::identifier::catch_restart;
 use concord_search::invalid::{panic_message, refusal};
 use concord_search::limits::{Clock, Limits, Notice, Observer, Provisional, Stop};
 use concord_search::liveness::{Answer, Lasso};
-use concord_search::lookahead::{MAX_GRAPH_STATES, Speculation};
+use concord_search::lookahead::Speculation;
 use concord_search::memory::has_address_space_limit;
 use concord_search::model::{
     BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict,
 };
 use concord_search::pool::ThreadPool;
+use concord_search::retry::Retry;
 use concord_search::time::Deadline;
 
 use super::backend::Backend;
@@ -27,6 +28,7 @@ use super::diagnostics::LongSearchWatch;
 use super::early_end::{EarlyEnd, only_seeks_examples};
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job};
+use super::order::Order;
 use super::plan::pacing::{Paced, Pacer};
 use super::report::{Run, Strategy};
 use super::{comparison, symmetry, vacuity};
@@ -116,6 +118,8 @@ impl<'a> Search<'a> {
         }
         let clock = &Clock::until(&limits, self.deadline).for_search();
         let observer = &LongSearchWatch::new(self, model, backend, clock);
+        let may_stop = !self.awaited(model).0.is_empty() || self.limits.max_states.is_some();
+        let order = Order::choose(model, self, clock, may_stop);
         let phases = Phases {
             search: Search {
                 observer,
@@ -123,7 +127,7 @@ impl<'a> Search<'a> {
                 ..*self
             },
             clock,
-            speculation: self.speculation(model, clock),
+            speculation: order.speculation(may_stop),
             backend,
         };
         let mut findings = phases.run(model)?;
@@ -151,32 +155,6 @@ impl<'a> Search<'a> {
             findings.run.notices.insert(0, notice);
         }
         Ok(findings)
-    }
-
-    /// Decides how the searches may use the lookahead.
-    fn speculation(&self, model: &Description<'_>, clock: &Clock<'_>) -> Speculation {
-        let may_stop = !self.awaited(model).0.is_empty() || self.limits.max_states.is_some();
-        let is_depth_first = model.options.is_depth_first;
-        // A limit could end the second pass that a violation needs. The checks of data types and nodes count their work,
-        // so they must not repeat it. A search for examples ends at the last one in breadth-first order.
-        let keeps_graph = self.needs_all_counts
-            || self.limits.max_states.is_some()
-            || clock.is_limited() && !is_depth_first
-            || model.schema().simulator.is_some()
-            || self.pacer.is_some()
-            || only_seeks_examples(model) && !model.properties.is_empty();
-        let max_graph_states = if keeps_graph {
-            usize::MAX
-        } else if is_depth_first {
-            0
-        } else {
-            MAX_GRAPH_STATES
-        };
-        let speculation = Speculation::new(max_graph_states, may_stop);
-        if may_stop && self.needs_all_counts {
-            speculation.withdraw();
-        }
-        speculation
     }
 
     /// Returns the indices of the invariants whose violation ends the search, and whether violating one of them
@@ -236,14 +214,10 @@ impl Phases<'_> {
         })
     }
 
-    fn restart(&self, why: &'static str) {
-        self.search.observer.notice(&Notice::Restarted(why));
-    }
-
     /// Searches again to find the path on which the model panicked or was nondeterministic. The failure is reported
     /// even if it does not recur.
     fn diagnose(&self, model: &Description<'_>, message: String) -> Result<Findings, SearchError> {
-        self.restart("to find the path to a failure of the model");
+        Retry::Failure.announce(self.search.observer);
         let model = model.with(|options| options.mode = Mode::Diagnosing);
         let search = || self.search(&model, &self.backend.below("panic"));
         let (mut findings, _) = catch_unwind(AssertUnwindSafe(search)).map_err(|panic| {
@@ -279,7 +253,7 @@ impl Phases<'_> {
             }
             // The next search keeps its own states, and one budget must do for both.
             model.states.clear();
-            self.restart("to check liveness at the boundary");
+            Retry::Boundary.announce(self.search.observer);
             let model = model.with(|options| options.beyond = beyond);
             let (wider, _) = self.search(&model, &self.backend.below(name))?;
             findings.run.stop = findings.run.stop.or(wider.run.stop);
@@ -308,14 +282,96 @@ impl Phases<'_> {
         model: &Description<'_>,
         backend: &Backend,
     ) -> Result<(Findings, u64), SearchError> {
-        let has_started = Cell::new(false);
-        let (answers, mut explored) = restarting(|| {
-            if has_started.replace(true) {
-                self.restart("to compare all states, because two had one fingerprint");
+        let observer = self.search.observer;
+        loop {
+            let Some(result) = catch_restart(|| self.explore(model, backend)) else {
+                Retry::Collision.announce(observer);
+                continue;
+            };
+            let (answers, explored) = result?;
+            let cut = explored.cut;
+            let mut findings = self.conclude(model, backend, answers, explored);
+            if has_diverged(&findings) {
+                // The depth-first order may be the cause. It can be withdrawn only once, which ends this loop.
+                if self.speculation.withdraw() {
+                    Retry::Divergence.announce(observer);
+                    continue;
+                }
+                // A model with a guard has the invariant that reports such failures already.
+                if model.guard.is_none() {
+                    findings.fail(DIVERGED.to_owned());
+                }
             }
-            self.explore(model, backend)
-        })?;
-        let comparison = comparison::complete(model, &explored, backend, self.clock);
+            return Ok((findings, cut));
+        }
+    }
+
+    /// Returns the verdicts and the counts of an explored state space. `answers` has those of the liveness properties.
+    fn conclude(
+        &self,
+        model: &Description<'_>,
+        backend: &Backend,
+        answers: Vec<Answer>,
+        mut explored: Explored,
+    ) -> Findings {
+        let mut assurance = self.audit(model, backend, &mut explored);
+        let (properties, stop) = self.verdicts(model, &explored, answers);
+        let origin = self.search.job.origin();
+        let threads = self.search.limits.threads;
+        let states = explored.states() + explored.ahead.states;
+        let seconds = self.clock.elapsed().as_secs_f64();
+        let mut run = Run {
+            depth: explored.depth(),
+            complete: explored.complete && stop.is_none(),
+            peak_bytes: self.clock.memory().peak_bytes,
+            ..Run::counted(model, &origin, threads, states, &explored.actions, seconds)
+        };
+        let omissions = vacuity::of_search(model, &explored, &run);
+        let has_all_states = run.complete;
+        assurance.restrictions = vacuity::restrictions(model, &run);
+        // The search has ended before its last state, because every property was decided.
+        if explored.early_answers.is_some() {
+            self.search.observer.notice(&Notice::Decided);
+            explored.notices.push(Notice::Decided);
+            assurance
+                .restrictions
+                .push(Notice::Decided.to_string().into());
+            // No further state could change this pass.
+            run.complete = only_seeks_examples(model);
+        }
+        if explored.ahead.is_used
+            && !explored.complete
+            && matches!(explored.stop, None | Some(Stop::States))
+        {
+            // Count only the breadth-first part, because the progress of the depth-first one depends on the threads.
+            run.states = explored.states();
+            run.transitions = explored.followed;
+        }
+        run.stop = stop;
+        run.notices = explored.notices;
+        run.assurance = Some(assurance);
+        let mut findings = Findings::new(run, properties);
+        findings.omit(omissions, has_all_states);
+        // Whether the graph was in fact discarded depends on the threads, and the result must not.
+        if explored.ahead.is_used
+            && self.speculation.may_discard_graph(states)
+            && explored.complete
+            && !findings.has_violation()
+        {
+            findings.has_depth = false;
+        }
+        findings
+    }
+
+    /// Checks the two shortcuts by which a search may have merged different states: fingerprints and symmetry. If a limit
+    /// ends these checks, the search counts as incomplete.
+    fn audit(
+        &self,
+        model: &Description<'_>,
+        backend: &Backend,
+        explored: &mut Explored,
+    ) -> Assurance {
+        let comparison = comparison::complete(model, explored, backend, self.clock);
         let comparison = comparison.unwrap_or_else(|stop| {
             explored.stop = Some(stop);
             explored.complete = false;
@@ -323,14 +379,28 @@ impl Phases<'_> {
         });
         let has_symmetry = model.guard.is_none() && model.is_symmetric();
         if has_symmetry && explored.complete {
-            explored.stop = symmetry::audit(model, &explored, self.clock).err();
+            explored.stop = symmetry::audit(model, explored, self.clock).err();
             explored.complete = explored.stop.is_none();
         }
+        let mut assurance = model.options.hashing.assurance(comparison);
+        assurance.symmetry = has_symmetry;
+        assurance.cut_transitions = explored.complete.then_some(explored.cut);
+        assurance
+    }
+
+    /// Returns the finding of each property, and the limit that has ended the search or the replay of a path.
+    fn verdicts(
+        &self,
+        model: &Description<'_>,
+        explored: &Explored,
+        answers: Vec<Answer>,
+    ) -> (Vec<Finding>, Option<Stop>) {
         let mut answers = answers.into_iter();
         let mut stop = explored.stop;
         let mut properties = Vec::new();
+        // Premises are searched like properties, but reports omit them.
         for index in (0..model.properties.len()).filter(|index| !model.premises.contains(index)) {
-            let finding = match self.finding(model, &explored, index, &mut answers) {
+            let finding = match self.finding(model, explored, index, &mut answers) {
                 Ok(finding) => finding,
                 Err(limit) => {
                     stop = Some(limit);
@@ -347,64 +417,7 @@ impl Phases<'_> {
                 finding.by(Strategy::Search)
             });
         }
-        let origin = self.search.job.origin();
-        let threads = self.search.limits.threads;
-        let states = explored.states() + explored.ahead.states;
-        let seconds = self.clock.elapsed().as_secs_f64();
-        let mut run = Run {
-            depth: explored.depth(),
-            complete: explored.complete && stop.is_none(),
-            peak_bytes: self.clock.memory().peak_bytes,
-            ..Run::counted(model, &origin, threads, states, &explored.actions, seconds)
-        };
-        let mut assurance = model.options.hashing.assurance(comparison);
-        assurance.symmetry = has_symmetry;
-        assurance.cut_transitions = explored.complete.then_some(explored.cut);
-        let omissions = vacuity::of_search(model, &explored, &run);
-        let has_all_states = run.complete;
-        assurance.restrictions = vacuity::restrictions(model, &run);
-        if explored.early_answers.is_some() {
-            self.search.observer.notice(&Notice::Decided);
-            explored.notices.push(Notice::Decided);
-            assurance
-                .restrictions
-                .push(Notice::Decided.to_string().into());
-            // No further state could change this pass.
-            run.complete = only_seeks_examples(model);
-        }
-        if explored.ahead.is_used
-            && !explored.complete
-            && matches!(explored.stop, None | Some(Stop::States))
-        {
-            // The progress of the lookahead depends on the threads.
-            run.states = explored.states();
-            run.transitions = explored.followed;
-        }
-        let has_diverged = properties
-            .iter()
-            .any(|p| p.why.as_deref() == Some(DIVERGED));
-        // The depth-first order may have caused the divergence, so the search is repeated once without it.
-        if has_diverged && self.speculation.withdraw() {
-            self.restart("breadth first, because a path did not replay");
-            return self.search(model, backend);
-        }
-        run.stop = stop;
-        run.notices = explored.notices;
-        run.assurance = Some(assurance);
-        let mut findings = Findings::new(run, properties);
-        findings.omit(omissions, has_all_states);
-        // Whether the graph was in fact discarded depends on the threads, and the result must not.
-        if explored.ahead.is_used
-            && self.speculation.may_discard_graph(states)
-            && explored.complete
-            && !findings.has_violation()
-        {
-            findings.has_depth = false;
-        }
-        if has_diverged && model.guard.is_none() {
-            findings.fail(DIVERGED.to_owned());
-        }
-        Ok((findings, explored.cut))
+        (properties, stop)
     }
 
     fn explore(
@@ -538,6 +551,12 @@ impl Phases<'_> {
             ..finding.with_path(model, path)
         })
     }
+}
+
+/// Returns whether the steps to some violation or example have led elsewhere when they were taken again.
+fn has_diverged(findings: &Findings) -> bool {
+    let mut properties = findings.properties.iter();
+    properties.any(|finding| finding.why.as_deref() == Some(DIVERGED))
 }
 
 /// Replays a spanning tree path on the model, to get the states and actions that decide the property at `index`.

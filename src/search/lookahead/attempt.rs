@@ -8,8 +8,8 @@ use super::{Expander, Lookahead, Speculation};
 use crate::bfs::{self, Explored, SearchContext};
 use crate::frontier::Frontier;
 use crate::identifier::Restart;
-use crate::limits::Notice;
 use crate::model::Description;
+use crate::retry::Retry;
 
 const LOST_VIOLATION: &str = "the model is nondeterministic: a second search did not reach the violation that the first had found";
 
@@ -50,8 +50,7 @@ pub fn attempt(
     if !speculation.withdraw() && !speculation.may_stop {
         resume_unwind(panic);
     }
-    let why = "breadth first, to see whether it reaches a failure of the model";
-    setting.observer.notice(&Notice::Restarted(why));
+    Retry::DepthFirstFailure.announce(setting.observer);
     if is_in_predicate && speculation.has_begun() {
         Attempt::Declined
     } else {
@@ -80,12 +79,12 @@ fn search<'a>(
     }
     drop(first);
     let has_violation = frontier.is_violated();
-    let why = if has_violation {
-        "breadth first, for the shortest path to a violation"
+    let retry = if has_violation {
+        Retry::DepthFirstViolation
     } else {
-        "breadth first, because its deep states are too large or too slow"
+        Retry::CostlyDeepStates
     };
-    setting.observer.notice(&Notice::Restarted(why));
+    retry.announce(setting.observer);
     frontier = Lookahead::new(model, expander, setting, speculation);
     frontier.is_second_pass = true;
     let second = bfs::explore(&mut frontier, setting, None);

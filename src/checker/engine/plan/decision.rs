@@ -136,7 +136,8 @@ impl Decision<'_> {
             let is_due = self.plan.deepens && is_due(&deepening, &accepted);
             let mut changes = accepted.changes.clone();
             changes.extend(is_due.then_some((deepening.bound, deepening.to)));
-            models.prepare(&changes, self.backend)?;
+            // Every worker must take part, even one for which this search is not due.
+            models.release(Some(&changes), self.backend, false)?;
             if !is_due {
                 continue;
             }

@@ -40,6 +40,7 @@ impl Decision<'_> {
         })
     }
 
+    /// Returns whether the first search has passed with fresh ids, and their order may be reversed.
     fn needs_second_order(
         &self,
         first: &Findings,
@@ -48,17 +49,17 @@ impl Decision<'_> {
         let is_open = self.plan.deepens && !self.plan.fixed.iter().any(|it| it == REVERSED_IDS);
         let mut restrictions = first.run.assurance.iter().flat_map(|it| &it.restrictions);
         let has_ids = restrictions.any(|it| *it == Restriction::OneIdOrder);
+        // A node may have drawn an id only in the steps of another process.
         let may_have_ids = has_ids || self.backend.is_distributed();
         // `can_reverse` comes last, because it sends a request to a program.
         if !is_open || !may_have_ids || !can_reverse(models.any()) {
             return Ok(false);
         }
-        if self.backend.is_distributed() {
-            // Local workers share one model, so all release it before any of them changes its bounds.
-            models.current = None;
-        }
         let has_passed = first.run.complete && !first.is_final();
-        self.backend.any(has_ids && has_passed)
+        if !self.backend.is_distributed() {
+            return Ok(has_passed);
+        }
+        models.release(None, self.backend, has_ids && has_passed)
     }
 }
 

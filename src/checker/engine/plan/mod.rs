@@ -224,14 +224,20 @@ impl<'f, 'm> Models<'f, 'm> {
         &self.current.insert((changes.to_vec(), model)).1
     }
 
-    /// Prepares a change of the bounds. The local workers of a distributed search share one model, so all of them must
-    /// call this before any of them asks for the model with these changes.
-    fn prepare(&mut self, changes: &[Change], backend: &Backend) -> Result<(), SearchError> {
-        if backend.is_distributed() {
-            self.current.take_if(|(known, _)| known != changes);
-            backend.any(false)?;
-        }
-        Ok(())
+    /// Drops the current description, unless it has the bounds `kept`. Then waits for the other workers of a distributed
+    /// search, and returns whether `condition` holds for any of them.
+    ///
+    /// The workers in one process share one model, whose bounds can change only while none of them has a description of
+    /// it. So all must call this before any asks for other bounds.
+    fn release(
+        &mut self,
+        kept: Option<&[Change]>,
+        backend: &Backend,
+        condition: bool,
+    ) -> Result<bool, SearchError> {
+        self.current
+            .take_if(|(changes, _)| Some(changes.as_slice()) != kept);
+        backend.any(condition)
     }
 
     /// Returns the model under whichever bounds it has, which saves building it again.
@@ -621,7 +627,8 @@ impl<'a> Execution<'a, '_, '_> {
             // This asks for a hint about the growth of the search.
             diagnosis.unfinished = Some(findings.run.bounds.clone());
         }
-        self.models.prepare(&findings.changes, self.plan.backend)?;
+        self.models
+            .release(Some(&findings.changes), self.plan.backend, false)?;
         let model = self.models.with(&findings.changes);
         diagnosis.is_required =
             findings.run.complete && !findings.has_violation() && self.cuts.is_empty();

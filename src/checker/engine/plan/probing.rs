@@ -60,7 +60,9 @@ impl<'a> Execution<'a, '_, '_> {
             max_states: Some(MAX_STATES.max(searched.run.states)),
             ..self.optional_limits()
         };
-        if self.agree(!may_pass)? || !self.agree(probe.is_relevant)? {
+        // All workers must take the same searches, so each question is put to all of them.
+        let backend = self.plan.backend;
+        if self.models.release(None, backend, !may_pass)? || !backend.any(probe.is_relevant)? {
             return Ok(());
         }
         for workload in self.probed.workload + 1..=max {
@@ -88,19 +90,12 @@ impl<'a> Execution<'a, '_, '_> {
             if is_final {
                 self.adopt(findings);
             }
-            if self.agree(has_ended)? {
+            if self.models.release(None, backend, has_ended)? {
                 break;
             }
             self.probed.workload = workload;
         }
         Ok(())
-    }
-
-    /// Returns whether a condition holds in any process of the search. Local workers share one model, so each releases
-    /// it here, before any of them changes its bounds.
-    fn agree(&mut self, condition: bool) -> Result<bool, SearchError> {
-        self.models.current = None;
-        self.plan.backend.any(condition)
     }
 
     fn search_probe(&mut self, probe: &Probe, workload: u64, search: Search<'_>) -> Findings {
