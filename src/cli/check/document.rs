@@ -8,7 +8,8 @@ use serde_json::Value;
 pub(super) struct Document<'a> {
     #[serde(flatten)]
     report: &'a Report,
-    warnings: Vec<&'a str>,
+    /// Only the watchdog has a warning that concerns no single run, and it writes a document of its own.
+    warnings: [&'a str; 0],
     #[serde(skip_serializing_if = "Option::is_none")]
     audit: Option<Value>,
     /// The runs that `--no-comparisons` has skipped, if that flag was given.
@@ -18,13 +19,12 @@ pub(super) struct Document<'a> {
 
 pub(super) fn of<'a>(
     report: &'a Report,
-    warning: Option<&'a str>,
     skipped_comparisons: Option<&'a [String]>,
 ) -> Document<'a> {
     let audits = report.runs.iter().flat_map(|run| &run.audits);
     Document {
         report,
-        warnings: Vec::from_iter(warning),
+        warnings: [],
         audit: audits.map(|audit| audit.json.clone()).reduce(total),
         skipped_comparisons,
     }

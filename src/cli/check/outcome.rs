@@ -72,8 +72,7 @@ impl Plan {
         }
         match self.check.format {
             Format::Json => {
-                let skipped = self.skipped.as_deref();
-                console.print_document(&document::of(&report, self.warning, skipped))?;
+                console.print_document(&document::of(&report, self.skipped.as_deref()))?
             }
             Format::Human => self.print_text(&report, console)?,
         }

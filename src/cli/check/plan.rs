@@ -17,7 +17,6 @@ pub(super) struct Plan {
     pub(super) selected: Vec<Selected>,
     /// The names of the runs that `--no-comparisons` has skipped, if that flag was given.
     pub(super) skipped: Option<Vec<String>>,
-    pub(super) warning: Option<&'static str>,
 }
 
 impl Plan {
@@ -49,13 +48,10 @@ impl Check {
         // The runs are divided only now, so that the shards get equal numbers of those that remain.
         if let Some(partition) = self.partition {
             partition.take(&mut selected);
-        }
-        let warning = selected
-            .is_empty()
-            .then_some("no run is selected: this partition is empty");
-        if let Some(warning) = warning {
-            ensure!(!self.strict, warning);
-            console.warning(warning);
+            ensure!(
+                !selected.is_empty(),
+                "no run is selected: this partition is empty; use fewer partitions"
+            );
         }
         let settings = OpenCheck {
             budget: self.timeout,
@@ -75,7 +71,6 @@ impl Check {
             registry,
             selected,
             skipped,
-            warning,
         })
     }
 
