@@ -33,7 +33,7 @@ use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::scenario::stem;
 use crate::sightings::Sightings;
-use crate::step::{self, Answer, FORGOTTEN_IDS, Status, Timer};
+use crate::step::{self, Answer, FORGOTTEN_IDS, Timer};
 
 /// The virtual time in nanoseconds at which the clocks stop, after 292 years. Later deadlines could overflow.
 pub(super) const MAX_TIME: u64 = i64::MAX.cast_unsigned();
@@ -101,6 +101,29 @@ pub(super) enum Subject {
     Call { body: Json, has_sent: bool },
     Message(Json),
     Move(Move),
+}
+
+/// The messages and replies of a step, in an order that does not depend on the run.
+///
+/// A node may emit them in any order that no other node can observe, such as that of a hash map.
+struct SortedOutputs<'a> {
+    sends: Vec<&'a (u8, Json)>,
+    replies: Vec<&'a (u32, Json)>,
+}
+
+impl<'a> SortedOutputs<'a> {
+    fn of(answer: &'a Answer, is_fifo: bool) -> Self {
+        let mut sends = Vec::from_iter(&answer.sends);
+        if is_fifo {
+            // The sort is stable, so each link keeps its order.
+            sends.sort_by_key(|(to, _)| *to);
+        } else {
+            sends.sort();
+        }
+        let mut replies = Vec::from_iter(answer.replies.iter().flatten());
+        replies.sort_by_key(|(id, _)| *id);
+        SortedOutputs { sends, replies }
+    }
 }
 
 pub(super) struct Host {
@@ -298,6 +321,26 @@ impl Cluster {
 
     /// Gives an input to a node, or only reads it, and carries out the effects. Returns whether it has sent a message.
     fn handle(&mut self, event: &Event, input: Option<step::Event>) -> bool {
+        let is_start = matches!(
+            input,
+            Some(step::Event::Start | step::Event::Restart { .. })
+        );
+        let answer = self.call(event, input.as_ref(), is_start);
+        if let Some(failure) = &answer.failure {
+            self.fail(event.node, failure);
+            return false;
+        }
+        let sorted = SortedOutputs::of(&answer, self.plan.scenario.is_fifo());
+        let effect = self.observe(event, is_start, &answer, &sorted);
+        let Some(input) = &input else {
+            return false;
+        };
+        self.apply(event, input, &answer, &sorted, effect);
+        !(answer.sends.is_empty() && answer.commands.is_empty())
+    }
+
+    /// Runs a node's code on an input, or only asks for its status, and returns its answer.
+    fn call(&mut self, event: &Event, input: Option<&step::Event>, is_start: bool) -> Rc<Answer> {
         let node = event.node;
         let wanted = Wanted {
             view: !event.is_unread,
@@ -306,17 +349,15 @@ impl Cluster {
         };
         let date = self.plan.machine.map(|_| self.date(node));
         let host = &mut self.hosts[usize::from(node)];
-        let is_start = matches!(
-            input,
-            Some(step::Event::Start | step::Event::Restart { .. })
-        );
         let mut moment = None;
+        // A mere read needs the time only if the view depends on it.
         if input.is_some() || host.answer.view_reads_clock {
             host.known_time = self.now;
             let time = host.clock.read(self.now);
             moment = Some(Moment {
                 time,
                 seed: event.seed,
+                // A node that starts has forgotten how many ids it has drawn, and must not draw them again.
                 fresh_ids: if is_start { host.fresh_ids } else { 0 },
                 id_seed: self.plan.id_order.seed(self.seed),
                 machine: self.plan.machine,
@@ -326,37 +367,72 @@ impl Cluster {
                 has_timed_out: self.has_timed_out,
             });
         }
+        // A live node cannot be copied, so a backup is restored by repeating its steps on a new one.
         if self.budgets.left(EventKind::BackUp) != Some(0) {
-            host.disk.record(input.clone(), moment, wanted);
+            host.disk.record(input.cloned(), moment, wanted);
         }
-        let answer = host.instance.step(input.clone(), moment, wanted);
+        let answer = host.instance.step(input.cloned(), moment, wanted);
+        // If a replay differs from its walk, the transcript shows where.
         if self.purpose == Purpose::Walk {
             transcript::append(&mut self.log.transcript, self.step, node, &answer);
         }
-        if let Some(failure) = &answer.failure {
-            self.fail(node, failure);
-            return false;
-        }
-        let has_crashed = answer.crashed.is_some();
-        if has_crashed && event.crash_point == 0 {
+        answer
+    }
+
+    /// Validates a node's answer, and records it for the properties and for replays. Returns its effect on the view.
+    fn observe(
+        &mut self,
+        event: &Event,
+        is_start: bool,
+        answer: &Rc<Answer>,
+        sorted: &SortedOutputs<'_>,
+    ) -> SideEffect {
+        let node = event.node;
+        let status = &answer.status;
+        let host = &mut self.hosts[usize::from(node)];
+        if answer.crashed.is_some() && event.crash_point == 0 {
             abort_check("the node's answer has `crashed`, but its input has no `crash`");
         }
-        if answer.status.fresh_ids < host.fresh_ids {
+        if status.fresh_ids < host.fresh_ids {
             abort_check(FORGOTTEN_IDS);
         }
-        if host.fresh_ids == 0 && answer.status.fresh_ids > 0 {
+        // All threads share the table, so only a node's first id takes its lock.
+        if host.fresh_ids == 0 && status.fresh_ids > 0 {
             self.plan.table.memo().has_live_ids = true;
         }
-        host.fresh_ids = answer.status.fresh_ids;
+        host.fresh_ids = status.fresh_ids;
+        host.answer = Rc::clone(answer);
+        let effect = self.observe_view(event, is_start, answer);
+        // Every replay must reproduce this hash, or else the node is nondeterministic.
+        let outputs = (
+            node,
+            &self.host(node).view,
+            &sorted.sends,
+            &answer.commands,
+            &sorted.replies,
+            &status.timers,
+            &status.durable,
+        );
+        let hash = stable_hash(&outputs);
+        self.log.outputs.push((self.step, hash));
+        effect
+    }
+
+    /// Replaces a node's view by that of its answer, and returns whether it is known to have changed.
+    fn observe_view(&mut self, event: &Event, is_start: bool, answer: &Answer) -> SideEffect {
+        let node = event.node;
+        let host = &mut self.hosts[usize::from(node)];
         let old_view = host.view.take().flatten();
-        host.view = (wanted.view && !has_crashed).then(|| answer.status.view.clone());
+        // No client can read a node that has crashed within its step.
+        let is_read = !event.is_unread && answer.crashed.is_none();
+        host.view = is_read.then(|| answer.status.view.clone());
         let new_view = host.view.as_ref().and_then(Option::as_ref);
-        let effect = SideEffect::of_views(old_view.as_ref(), new_view);
         if let Some(data_type) = self.plan.sighted_type {
             // A restart shows its view anew, because a data loss has ended the earlier sightings.
             let before = old_view.as_ref().filter(|_| !is_start);
             (self.sightings).record(data_type, &self.operations, node, before, new_view);
         }
+        // A check in which no view ever changes has exercised too little to pass.
         if let Some(view) = &host.view {
             activity::record_view(
                 &mut self.log.activity,
@@ -367,54 +443,48 @@ impl Cluster {
                 host.first_view.clone_from(view);
             }
         }
-        // As in the search, an order that no node can observe may vary between runs.
-        let mut sends = Vec::from_iter(&answer.sends);
-        if self.plan.scenario.is_fifo() {
-            sends.sort_by_key(|(to, _)| *to);
-        } else {
-            sends.sort();
-        }
-        let mut replies = Vec::from_iter(answer.replies.iter().flatten());
-        replies.sort_by_key(|(id, _)| *id);
-        let Status {
-            timers, durable, ..
-        } = &answer.status;
-        let commands = &answer.commands;
-        let outputs = (
-            node, &host.view, &sends, commands, &replies, timers, durable,
-        );
-        self.log.outputs.push((self.step, stable_hash(&outputs)));
-        host.answer = Rc::clone(&answer);
-        let Some(input) = &input else {
-            return false;
-        };
-        activity::record_step(&mut self.log.activity, input, &answer);
+        SideEffect::of_views(old_view.as_ref(), new_view)
+    }
+
+    /// Carries out a node's step: sets its timers, sends its messages and replies, and stops it if it has crashed.
+    fn apply(
+        &mut self,
+        event: &Event,
+        input: &step::Event,
+        answer: &Answer,
+        sorted: &SortedOutputs<'_>,
+        effect: SideEffect,
+    ) {
+        activity::record_step(&mut self.log.activity, input, answer);
+        // The report names each timer that the scenario bounds but no node sets.
         if self.plan.scenario.bounded_timers().next().is_some() {
-            activity::record_timers(&mut self.log.activity, timers);
+            activity::record_timers(&mut self.log.activity, &answer.status.timers);
         }
+        let host = &mut self.hosts[usize::from(event.node)];
         host.last_step = self.step;
-        host.clock.update_timers(self.now, &answer);
-        self.send(
-            node,
-            &Outputs {
-                event: input,
-                sends: &sends,
-                commands,
-            },
-        );
-        match (&answer.replies, input) {
-            (None, step::Event::Call { id, .. }) if !has_crashed => {
-                self.reply(*id, &Json::new(()), effect)
-            }
-            _ => replies
-                .iter()
-                .for_each(|(id, body)| self.reply(*id, body, effect)),
+        host.clock.update_timers(self.now, answer);
+        let outputs = Outputs {
+            event: input,
+            sends: &sorted.sends,
+            commands: &answer.commands,
+        };
+        self.send(event.node, &outputs);
+        let has_crashed = answer.crashed.is_some();
+        // A node without a list of replies completes each call in the step that receives it.
+        if let step::Event::Call { id, .. } = input
+            && answer.replies.is_none()
+            && !has_crashed
+        {
+            self.reply(*id, &Json::new(()), effect);
         }
+        for (id, body) in &sorted.replies {
+            self.reply(*id, body, effect);
+        }
+        // The crash comes last, because the answer has only the outputs that preceded it.
         if has_crashed {
             self.budgets.spend(EventKind::Crash);
             self.crash(event);
         }
-        !(sends.is_empty() && commands.is_empty())
     }
 
     /// Reads each view again that depends on a clock which has advanced. Returns whether one has changed.
@@ -536,7 +606,8 @@ impl Cluster {
         )
     }
 
-    fn call(&mut self, client: usize, event: &Event, body: Json) -> bool {
+    /// Lets a client make a call. Returns whether its node has sent a message.
+    fn start_call(&mut self, client: usize, event: &Event, body: Json) -> bool {
         let node = event.node;
         let client = &mut self.host_mut(node).clients[client];
         let id = client.next_id();
@@ -639,7 +710,7 @@ impl Cluster {
                 let (client, call) = self.selected_call(event)?;
                 let body = self.call_body(&host.clients[client], call, event, matching)?;
                 self.advance(event);
-                let has_sent = self.call(client, event, body.clone());
+                let has_sent = self.start_call(client, event, body.clone());
                 return Some(Subject::Call { body, has_sent });
             }
             EventKind::Deliver | EventKind::Duplicate | EventKind::Lose | EventKind::Drop => {
