@@ -1,7 +1,8 @@
 //! The events of a counterexample, reported by the code that makes them happen.
 //!
 //! A step can send, deliver and lose several messages, and its action does not tell which. So the simulated disks,
-//! networks and hosts report their events, and [`marks`] takes the steps again to collect them. A search formats nothing.
+//! networks and hosts report their events, and [`marks`] takes the steps again to collect them. The descriptions of
+//! [violations](crate::violation) are collected in the same way. A search formats nothing.
 
 use std::cell::RefCell;
 use std::fmt::Display;
@@ -11,7 +12,7 @@ use stateright::Model;
 
 /// The sender, the receiver and the label of a message.
 #[derive(PartialEq)]
-struct Message(String, String, String);
+pub(crate) struct Message(String, String, String);
 
 impl Message {
     fn mark(self, kind: MarkKind) -> Mark {
@@ -20,27 +21,47 @@ impl Message {
     }
 }
 
-enum Event {
+pub(crate) enum Event {
     Mark(Mark),
     Sent(Message),
     Ended(MarkKind, Message),
     Outcome(String),
+    /// The description of a violation, with the property's name if a step (not a predicate) has detected it.
+    Violation(Option<&'static str>, String),
 }
+
+/// The kind of events that [`collect`] keeps. It keeps only one, because a step does further work to tell its story.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Topic {
+    Story,
+    Violations,
+}
+
+type Collection = Option<(Topic, Vec<Event>)>;
 
 thread_local! {
     /// The events so far. `Some` only while [`collect`] runs.
-    static EVENTS: RefCell<Option<Vec<Event>>> = const { RefCell::new(None) };
+    static COLLECTION: RefCell<Collection> = const { RefCell::new(None) };
+}
+
+fn is_collected(topic: Topic) -> bool {
+    COLLECTION.with_borrow(|collection| matches!(collection, Some((kept, _)) if *kept == topic))
 }
 
 /// Returns whether a step is being described, for a report whose arguments take work to compute.
 pub fn is_told() -> bool {
-    EVENTS.with_borrow(Option::is_some)
+    is_collected(Topic::Story)
 }
 
-fn report(event: &dyn Fn() -> Event) {
-    if is_told() {
+pub(crate) fn report(topic: Topic, event: &dyn Fn() -> Event) {
+    if is_collected(topic) {
+        // The event is built outside the borrow, because the code that formats it may report too.
         let event = event();
-        EVENTS.with_borrow_mut(|events| events.get_or_insert_default().push(event));
+        COLLECTION.with_borrow_mut(|collection| {
+            if let Some((_, events)) = collection {
+                events.push(event);
+            }
+        });
     }
 }
 
@@ -50,49 +71,56 @@ fn message(from: &dyn Display, to: &dyn Display, label: &dyn Display) -> Message
 
 /// Reports an event that involves one participant.
 pub fn event(kind: MarkKind, lane: &dyn Display) {
-    report(&|| Event::Mark(Mark::new(kind, lane.to_string())));
+    report(Topic::Story, &|| {
+        Event::Mark(Mark::new(kind, lane.to_string()))
+    });
 }
 
 /// Reports that a message is put in flight.
 pub fn sent(from: &dyn Display, to: &dyn Display, label: &dyn Display) {
-    report(&|| Event::Sent(message(from, to, label)));
+    report(Topic::Story, &|| Event::Sent(message(from, to, label)));
 }
 
 /// Reports that a message arrives or is lost. It is the oldest one that was [`sent`] with these arguments, or else it was
 /// in flight initially.
 pub fn arrow(kind: MarkKind, from: &dyn Display, to: &dyn Display, label: &dyn Display) {
-    report(&|| Event::Ended(kind, message(from, to, label)));
+    report(Topic::Story, &|| {
+        Event::Ended(kind, message(from, to, label))
+    });
 }
 
 /// Reports a message that arrives or is lost in the moment in which it is sent.
 pub fn at_once(kind: MarkKind, from: &dyn Display, to: &dyn Display, label: &dyn Display) {
-    report(&|| Event::Mark(message(from, to, label).mark(kind)));
+    report(Topic::Story, &|| {
+        Event::Mark(message(from, to, label).mark(kind))
+    });
 }
 
 /// Adds a clause to the text of the step, such as `but the call is refused`.
 pub fn outcome(clause: &dyn Display) {
-    report(&|| Event::Outcome(clause.to_string()));
+    report(Topic::Story, &|| Event::Outcome(clause.to_string()));
 }
 
-/// Runs code whose events are not part of the execution, such as an oracle's trial on a copy.
+/// Runs code whose events are not part of the execution, such as an oracle's trial on a copy. Its violations still count.
 pub fn untold<T>(run: impl FnOnce() -> T) -> T {
-    let _outer = Outer(EVENTS.take());
+    let _outer = is_told().then(|| Outer(COLLECTION.take()));
     run()
 }
 
 /// The collection that another one interrupts. It also resumes if a step panics.
-struct Outer(Option<Vec<Event>>);
+struct Outer(Collection);
 
 impl Drop for Outer {
     fn drop(&mut self) {
-        EVENTS.set(self.0.take());
+        COLLECTION.set(self.0.take());
     }
 }
 
-fn collect<M: Model>(model: &M, state: &M::State, action: M::Action) -> Vec<Event> {
-    let _outer = Outer(EVENTS.replace(Some(Vec::new())));
-    model.next_state(state, action);
-    EVENTS.take().unwrap_or_default()
+/// Returns the events of this topic that `run` reports.
+pub(crate) fn collect<T>(topic: Topic, run: impl FnOnce() -> T) -> Vec<Event> {
+    let _outer = Outer(COLLECTION.replace(Some((topic, Vec::new()))));
+    run();
+    COLLECTION.take().map_or_default(|(_, events)| events)
 }
 
 /// Returns `text` or else the action's own text, followed by the [outcomes](outcome) that it has in this state.
@@ -103,7 +131,7 @@ pub fn step_text<M: Checkable>(
     text: Option<String>,
 ) -> String {
     let mut clauses = vec![text.unwrap_or_else(|| model.describe(action))];
-    for event in collect(model, state, action.clone()) {
+    for event in collect(Topic::Story, || model.next_state(state, action.clone())) {
         if let Event::Outcome(clause) = event {
             clauses.push(clause);
         }
@@ -119,7 +147,7 @@ pub fn marks<M: Model<Action: Clone>>(
 ) -> Vec<Vec<Mark>> {
     let steps = states.iter().zip(actions);
     draw(Vec::from_iter(steps.map(|(state, action)| {
-        collect(model, state, action.clone())
+        collect(Topic::Story, || model.next_state(state, action.clone()))
     })))
 }
 
@@ -141,7 +169,7 @@ fn draw(steps: Vec<Vec<Event>>) -> Vec<Vec<Mark>> {
                     };
                     marks.push(message.mark(kind).sent(sent));
                 }
-                Event::Outcome(_) => {}
+                Event::Outcome(_) | Event::Violation(..) => {}
             }
         }
         // One commit is several writes to the simulated disk.

@@ -4,18 +4,10 @@
 //! the values: it runs the counterexample's steps and the predicate again, and collects the descriptions. A search
 //! formats nothing.
 
-use std::cell::RefCell;
-
 use concord_search::model::{Checkable, Claim, Goal, Stated};
 use stateright::Model;
 
-/// The text that describes a violation, with the property's name if a step (not a predicate) detected it.
-type Description = (Option<&'static str>, String);
-
-thread_local! {
-    /// The descriptions recorded so far. `Some` only while [`collect`] runs.
-    static DESCRIPTIONS: RefCell<Option<Vec<Description>>> = const { RefCell::new(None) };
-}
+use crate::story::{self, Event, Topic};
 
 /// Evaluates to the condition, for use in a predicate. The format arguments describe the violation if it is false.
 #[macro_export]
@@ -112,18 +104,16 @@ impl<M: Checkable> Described<M> {
 /// Records the description of a violation if a counterexample is being explained. Does nothing during a search.
 #[cold]
 pub fn describe(property: Option<&'static str>, text: &dyn Fn() -> String) {
-    if DESCRIPTIONS.with_borrow(Option::is_some) {
-        let description = (property, text());
-        DESCRIPTIONS.with_borrow_mut(|all| all.get_or_insert_default().push(description));
-    }
+    story::report(Topic::Violations, &|| Event::Violation(property, text()));
 }
 
 /// Returns the first description that `run` gives for `property`.
-fn collect<T>(property: Option<&str>, run: impl FnOnce() -> T) -> Option<String> {
-    DESCRIPTIONS.set(Some(Vec::new()));
-    run();
-    let mut all = DESCRIPTIONS.take()?.into_iter();
-    all.find_map(|(name, text)| (name == property).then_some(text))
+fn first_description<T>(property: Option<&str>, run: impl FnOnce() -> T) -> Option<String> {
+    let mut events = story::collect(Topic::Violations, run).into_iter();
+    events.find_map(|event| match event {
+        Event::Violation(name, text) if name == property => Some(text),
+        _ => None,
+    })
 }
 
 /// Returns the description of a violation that the predicate records, or else the one from the latest violating step.
@@ -136,14 +126,14 @@ pub fn find<M: Checkable>(
     let of_state = model.claims().iter().find_map(|claim| match claim.goal {
         Goal::Always(holds) | Goal::LeadsTo(_, holds) if claim.name == property => {
             let last = states.last()?;
-            collect(None, || holds(model, last))
+            first_description(None, || holds(model, last))
         }
         _ => None,
     });
 
     of_state
         .or_else(|| of_steps(property, model, states, actions).pop())
-        .or_else(|| collect(Some(property), || model.init_states()))
+        .or_else(|| first_description(Some(property), || model.init_states()))
         .unwrap_or_default()
 }
 
@@ -155,7 +145,7 @@ pub fn of_steps<M: Checkable>(
     actions: &[M::Action],
 ) -> Vec<String> {
     let of_step = |(state, action): (&M::State, &M::Action)| {
-        collect(Some(property), || model.next_state(state, action.clone()))
+        first_description(Some(property), || model.next_state(state, action.clone()))
     };
     states.iter().zip(actions).filter_map(of_step).collect()
 }
@@ -185,7 +175,10 @@ mod tests {
                 violates!("wanted", true, "c"),
             ]
         };
-        assert_eq!(collect(Some("wanted"), step).as_deref(), Some("c"));
+        assert_eq!(
+            first_description(Some("wanted"), step).as_deref(),
+            Some("c")
+        );
         assert!(violates!("wanted", true, "{}", unexpected()));
     }
 }
