@@ -733,14 +733,6 @@ impl Protocol for Adapter {
         is_default || is_independent || kind == CRASH_POINT || self.tick_names().contains(&kind)
     }
 
-    fn has_queries(&self) -> bool {
-        false
-    }
-
-    fn has_publications(&self) -> bool {
-        false
-    }
-
     fn readable_disk(&self, disk: &Disk) -> Value {
         match disk.contents() {
             Disk::Durable(durable) => Value::clone(durable),

@@ -380,14 +380,6 @@ impl Protocol for Causal {
         vec!["flush", "apply"]
     }
 
-    fn has_queries(&self) -> bool {
-        false
-    }
-
-    fn has_publications(&self) -> bool {
-        false
-    }
-
     fn logged(&self, disk: &Disk) -> Option<Value> {
         Some(replay::held(&self.settings[0], disk))
     }

@@ -376,14 +376,6 @@ impl Protocol for Connections {
         vec!["heartbeat"]
     }
 
-    fn has_queries(&self) -> bool {
-        false
-    }
-
-    fn has_publications(&self) -> bool {
-        false
-    }
-
     fn call_text(&self, call: &Increment) -> String {
         format!("increment by {}", call.0)
     }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use concord_base::machine::Machine as _;
 use concord_base::map::FlatSet;
-use concord_checker::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
+use concord_checker::cluster::{
+    Cause, Effect, Event, Exchange, Faults, Protocol, Seen, call_of, changing,
+};
 use concord_counter::Direction;
 use concord_counter::replay::{
     CallId, Failure, Input, Output, QueryEnd, Small, SmallAddress, SmallKey, State, Strategies,
@@ -209,30 +211,6 @@ impl Protocol for Counter {
         true
     }
 
-    fn queries(&self, machine: &State<Small>) -> Vec<SmallAddress> {
-        machine.store().fetching().into_iter().collect()
-    }
-
-    fn may_give_up(&self, machine: &State<Small>, _: &SmallAddress) -> bool {
-        machine.store().patience() == Patience::Limited
-    }
-
-    fn publications(&self, machine: &State<Small>) -> Vec<(u32, Announcement)> {
-        let publications = machine.publications();
-        publications
-            .map(|(call, block)| (call, Announcement(vec![block])))
-            .collect()
-    }
-
-    fn answer(&self, machine: &State<Small>, query: &SmallAddress) -> Option<Served> {
-        let block = machine.store().disk().blocks.get(query);
-        block.cloned().map(Served::Block)
-    }
-
-    fn corrupt(&self, _: Served) -> Option<Served> {
-        Some(Served::Garbage)
-    }
-
     fn claims_note_reads(&self) -> bool {
         true
     }
@@ -367,10 +345,6 @@ impl Protocol for Counter {
         format!("heads {}", blocks_text(&message.0))
     }
 
-    fn query_text(&self, query: &SmallAddress) -> String {
-        format!("block {}", block_text(query))
-    }
-
     fn write_text(&self, write: &Write<Small>) -> String {
         concord_merkle_models::write_text(write).to_owned()
     }
@@ -383,12 +357,6 @@ impl Protocol for Counter {
         .to_owned()
     }
 
-    /// Returns `#CLIENT.CALL`, both counted from 1.
-    fn ticket_text(&self, ticket: u32) -> String {
-        let (client, call) = call_of(ticket);
-        format!("#{}.{}", client + 1, call + 1)
-    }
-
     fn call_text(&self, call: &Call) -> String {
         match call {
             Call::Increment(key) => format!("increment k{key}"),
@@ -397,6 +365,46 @@ impl Protocol for Counter {
                 format!("forge {value} increments of k{key} in the name of a")
             }
         }
+    }
+
+    fn exchange(&self) -> &impl Exchange<Self> {
+        self
+    }
+}
+
+impl Exchange<Self> for Counter {
+    fn queries(&self, machine: &State<Small>) -> Vec<SmallAddress> {
+        machine.store().fetching().into_iter().collect()
+    }
+
+    fn may_give_up(&self, machine: &State<Small>, _: &SmallAddress) -> bool {
+        machine.store().patience() == Patience::Limited
+    }
+
+    fn answer(&self, machine: &State<Small>, query: &SmallAddress) -> Option<Served> {
+        let block = machine.store().disk().blocks.get(query);
+        block.cloned().map(Served::Block)
+    }
+
+    fn corrupt(&self, _: Served) -> Option<Served> {
+        Some(Served::Garbage)
+    }
+
+    fn publications(&self, machine: &State<Small>) -> Vec<(u32, Announcement)> {
+        let publications = machine.publications();
+        publications
+            .map(|(call, block)| (call, Announcement(vec![block])))
+            .collect()
+    }
+
+    fn query_text(&self, query: &SmallAddress) -> String {
+        format!("block {}", block_text(query))
+    }
+
+    /// Returns `#CLIENT.CALL`, both counted from 1.
+    fn ticket_text(&self, ticket: u32) -> String {
+        let (client, call) = call_of(ticket);
+        format!("#{}.{}", client + 1, call + 1)
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use concord_base::machine::Machine as _;
 use concord_checker::cluster::{
-    Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing, letter,
+    Cause, Effect, Event, Exchange, Faults, Protocol, Seen, call_of, changing, letter,
 };
 use concord_merkle as merkle;
 use concord_merkle::{Block, Fetched, Image as _, Patience, SortedMap, SortedSet};
@@ -267,27 +267,6 @@ impl Protocol for Stats {
         !matches!(tick, Tick::Flush(_))
     }
 
-    fn queries(&self, machine: &State<Small>) -> Vec<u64> {
-        let fetching = machine.store().and_then(merkle::Store::fetching);
-        fetching.into_iter().collect()
-    }
-
-    fn may_give_up(&self, machine: &State<Small>, _: &u64) -> bool {
-        let store = machine.store();
-        store.is_some_and(|store| store.patience() == Patience::Limited)
-    }
-
-    fn publications(&self, machine: &State<Small>) -> Vec<(u32, Announcement)> {
-        let publication = machine.publication().into_iter();
-        publication
-            .map(|(call, block)| (call, Announcement(vec![block])))
-            .collect()
-    }
-
-    fn answer(&self, machine: &State<Small>, query: &u64) -> Option<Arc<Block<Small>>> {
-        machine.disk().store.blocks.get(query).cloned()
-    }
-
     fn claims_note_reads(&self) -> bool {
         true
     }
@@ -413,10 +392,6 @@ impl Protocol for Stats {
         format!("{{{}}}", joined(message.0.iter().map(block_text), " "))
     }
 
-    fn query_text(&self, query: &u64) -> String {
-        format!("block {}", block_text(query))
-    }
-
     fn write_text(&self, write: &Write<Small>) -> String {
         match write {
             Write::Local(_) => "committing its local records",
@@ -440,6 +415,37 @@ impl Protocol for Stats {
             Tick::Reannounce => concord_merkle_models::REANNOUNCE_TEXT.to_owned(),
             Tick::Repair => concord_merkle_models::REPAIR_TEXT.to_owned(),
         }
+    }
+
+    fn exchange(&self) -> &impl Exchange<Self> {
+        self
+    }
+}
+
+impl Exchange<Self> for Stats {
+    fn queries(&self, machine: &State<Small>) -> Vec<u64> {
+        let fetching = machine.store().and_then(merkle::Store::fetching);
+        fetching.into_iter().collect()
+    }
+
+    fn may_give_up(&self, machine: &State<Small>, _: &u64) -> bool {
+        let store = machine.store();
+        store.is_some_and(|store| store.patience() == Patience::Limited)
+    }
+
+    fn answer(&self, machine: &State<Small>, query: &u64) -> Option<Arc<Block<Small>>> {
+        machine.disk().store.blocks.get(query).cloned()
+    }
+
+    fn publications(&self, machine: &State<Small>) -> Vec<(u32, Announcement)> {
+        let publication = machine.publication().into_iter();
+        publication
+            .map(|(call, block)| (call, Announcement(vec![block])))
+            .collect()
+    }
+
+    fn query_text(&self, query: &u64) -> String {
+        format!("block {}", block_text(query))
     }
 
     /// Counts calls and clients from 1.

@@ -7,6 +7,7 @@ use concord_search::identifier::Identifier;
 
 use super::Cluster;
 use super::bounds::{Faults, Timers};
+use super::exchange::Exchange as _;
 use super::extension::ProtocolExtension as _;
 use super::interruption::Interruption;
 use super::link_fault::DROP;
@@ -212,9 +213,9 @@ impl<P: Protocol> Cluster<P> {
         let Some(machine) = state.machine(usize::from(node)) else {
             return Vec::new();
         };
-        let queries = self.protocol.queries(machine).into_iter();
+        let queries = self.protocol.exchange().queries(machine).into_iter();
         let outstanding = queries.map(|query| {
-            let gives_up = self.protocol.may_give_up(machine, &query);
+            let gives_up = self.protocol.exchange().may_give_up(machine, &query);
             (query, gives_up)
         });
         outstanding.collect()
@@ -245,7 +246,7 @@ impl<P: Protocol> Cluster<P> {
                 }
             }
             Some(machine) => {
-                for (ticket, _) in self.protocol.publications(machine) {
+                for (ticket, _) in self.protocol.exchange().publications(machine) {
                     actions.push(ActionOf::Publish { node, ticket });
                     if open.failed_publications > 0 {
                         actions.push(ActionOf::FailPublish { node, ticket });
@@ -357,7 +358,7 @@ impl<P: Protocol> Cluster<P> {
             let query = query.clone();
             actions.push(ActionOf::FailQuery { node, query });
         }
-        if open.corrupt_answers > 0 && self.protocol.corrupt(answer).is_some() {
+        if open.corrupt_answers > 0 && self.protocol.exchange().corrupt(answer).is_some() {
             let query = query.clone();
             actions.push(ActionOf::CorruptAnswer { node, query, from });
         }
@@ -417,7 +418,7 @@ impl<P: Protocol> Cluster<P> {
                 }
             }
             // A message can be lost even while it cannot be delivered. The real network lists its losses below.
-            if open.losses > 0 && !self.is_real() && self.protocol.may_lose(message) {
+            if open.losses > 0 && !self.is_real() {
                 let message = message.clone();
                 actions.push(ActionOf::Lose { to, from, message });
             }

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::Cluster;
 use super::environment::TIMER_MESSAGES;
+use super::exchange::Exchange as _;
 use super::extension::ProtocolExtension as _;
 use super::link_fault::DROP;
 use super::outage::{BACK_UP, CUT_LINK, DIE};
@@ -414,10 +415,10 @@ impl<P: Protocol> Cluster<P> {
             replicas, faults, ..
         } = self.bounds;
         let peers = replicas > 1;
-        let queries = self.protocol.has_queries();
+        let queries = self.protocol.exchange().has_queries();
         let answers = queries && peers && self.bounds.exchange;
-        let publications =
-            self.protocol.has_publications() && self.bounds.publications == Publications::Awaited;
+        let publications = self.protocol.exchange().has_publications()
+            && self.bounds.publications == Publications::Awaited;
         let is_real = self.is_real();
         let stops = faults.crashes > 0 || faults.closes > 0 || is_real && faults.data_losses > 0;
         let messages = peers || is_real;

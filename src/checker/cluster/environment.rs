@@ -9,6 +9,7 @@ use concord_search::restriction::Restriction;
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter};
 use super::bounds::{Links, Order, Publications, Timers};
+use super::exchange::Exchange as _;
 use super::extension::ProtocolExtension as _;
 use super::network::Timer;
 use super::protocol::Protocol;
@@ -196,7 +197,8 @@ impl<P: Protocol> Cluster<P> {
                 "links deliver in turn".into(),
             ),
             (
-                bounds.publications == Publications::AtOnce && self.protocol.has_publications(),
+                bounds.publications == Publications::AtOnce
+                    && self.protocol.exchange().has_publications(),
                 "atomic publications".into(),
             ),
             (is_simplified && crashes, Restriction::AtomicSends),

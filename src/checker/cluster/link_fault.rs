@@ -46,9 +46,6 @@ impl<P: Protocol> Cluster<P> {
     /// Appends the losses and drops of the messages to a node.
     pub(super) fn removal_actions(&self, state: &State<P>, to: u8, actions: &mut Vec<Action<P>>) {
         for (Packet { from, message, .. }, copy) in state.network.removable(to) {
-            if !self.protocol.may_lose(message) {
-                continue;
-            }
             let from = *from;
             if state.network.is_cut(from, to) || !state.hosts[usize::from(to)].runs() {
                 let message = message.clone();

@@ -23,8 +23,8 @@
 //! Most nodes should implement `concord::node::Node`, which runs on this model with built-in properties. With the two
 //! traits of this module, you state the properties and the fairness yourself:
 //!
-//! - [`Protocol`] supports a crash between the writes of one step, writes that are not synced, queries that any peer may
-//!   answer, and history variables. The built-in systems implement it.
+//! - [`Protocol`] supports a crash between the writes of one step, writes that are not synced, and history variables.
+//!   With an [`Exchange`], it also has queries that any peer may answer. The built-in systems implement it.
 //! - [`Replica`] supports symmetry reduction for a node that has one timer and whose whole state is durable.
 //!
 //! [`Check::cluster`](crate::Check::cluster) starts the check of a cluster. It checks the properties that
@@ -52,6 +52,7 @@ mod bounds;
 mod change;
 mod departures;
 mod environment;
+mod exchange;
 pub(crate) mod extension;
 mod interruption;
 mod link_fault;
@@ -72,6 +73,7 @@ pub(crate) mod wording;
 
 pub use actions::{Action, ActionOf, letter};
 pub use bounds::{ClientProgram, ClusterBounds, Faults, Links, Order, Publications, Timers};
+pub use exchange::Exchange;
 pub use network::{Network, Packet};
 pub use protocol::{Cause, Effect, Event, Protocol, Seen, call_of, changing, token};
 pub use replica::{Outbox, Replica, Replicas, replicas};

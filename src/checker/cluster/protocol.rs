@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::bounds::Faults;
+use super::exchange::Exchange;
 use super::extension::ProtocolExtension;
 use super::state::Host;
 
@@ -112,14 +113,6 @@ use super::state::Host;
 ///     fn tick_names(&self) -> Vec<&'static str> {
 ///         vec!["announce"]
 ///     }
-///
-///     fn has_queries(&self) -> bool {
-///         false
-///     }
-///
-///     fn has_publications(&self) -> bool {
-///         false
-///     }
 /// }
 ///
 /// fn agree(cluster: &Cluster<Highest>, state: &State<Highest>) -> bool {
@@ -169,7 +162,8 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     type Call: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync;
     /// A node's reply to its client.
     type Reply: Clone + Eq + Hash + Debug + Serialize + Send + Sync;
-    /// A request that any peer with the data may answer, such as a fetch by content address.
+    /// A request that any peer with the data may answer, such as a fetch by content address. Without an [`Exchange`], use
+    /// `()` here and for the answer.
     type Query: Clone + Ord + Hash + Debug + Serialize + DeserializeOwned + Send + Sync;
     /// The answer to a query.
     type Answer: Clone + Debug;
@@ -261,11 +255,6 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         true
     }
 
-    /// Returns whether `message` may be lost, given a budget for losses.
-    fn may_lose(&self, _message: &Self::Message) -> bool {
-        true
-    }
-
     /// Returns the damaged messages that may arrive instead of `message`, given a budget for damages.
     fn damages(&self, _message: &Self::Message) -> Vec<Self::Message> {
         Vec::new()
@@ -293,31 +282,6 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     /// may take at any time.
     fn is_timer(&self, _tick: &Self::Tick) -> bool {
         true
-    }
-
-    /// Returns the machine's outstanding queries. Defaults to none.
-    fn queries(&self, _machine: &Self::Machine) -> Vec<Self::Query> {
-        Vec::new()
-    }
-
-    /// Returns whether an outstanding query may time out.
-    fn may_give_up(&self, _machine: &Self::Machine, _query: &Self::Query) -> bool {
-        true
-    }
-
-    /// Returns the broadcasts whose outcome the machine is waiting for, each with its ticket. Defaults to none.
-    fn publications(&self, _machine: &Self::Machine) -> Vec<(u32, Self::Message)> {
-        Vec::new()
-    }
-
-    /// Returns a running machine's answer to a peer's query. Defaults to no answer.
-    fn answer(&self, _machine: &Self::Machine, _query: &Self::Query) -> Option<Self::Answer> {
-        None
-    }
-
-    /// Returns a damaged form of `answer`, or `None` if such damage is not modeled.
-    fn corrupt(&self, _answer: Self::Answer) -> Option<Self::Answer> {
-        None
     }
 
     /// Returns whether properties read the history variables, clients and faults only through accessors such as
@@ -376,16 +340,6 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     /// Returns whether it is acceptable that a kind of action never occurs. Reports then leave it out.
     fn is_optional(&self, _kind: &str) -> bool {
         false
-    }
-
-    /// Returns whether any machine ever makes a query. This determines which action kinds are declared.
-    fn has_queries(&self) -> bool {
-        true
-    }
-
-    /// Returns whether any machine ever waits for a publication. This determines which action kinds are declared.
-    fn has_publications(&self) -> bool {
-        true
     }
 
     /// Returns the protocol's additional bounds, each with its name in reports.
@@ -460,16 +414,6 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         "its write".to_owned()
     }
 
-    /// Formats a query for display.
-    fn query_text(&self, query: &Self::Query) -> String {
-        format!("{query:?}")
-    }
-
-    /// Formats a publication's ticket for display.
-    fn ticket_text(&self, ticket: u32) -> String {
-        format!("#{ticket}")
-    }
-
     /// Formats a call for display.
     fn call_text(&self, call: &Self::Call) -> String {
         format!("{call:?}")
@@ -478,6 +422,11 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     /// Formats a timer for display.
     fn tick_text(&self, tick: &Self::Tick) -> String {
         self.tick_name(tick).to_owned()
+    }
+
+    /// Returns the protocol's queries and publications. By default, it has none.
+    fn exchange(&self) -> &impl Exchange<Self> {
+        &()
     }
 
     /// Returns the further methods that only the checker's own protocols have.

@@ -181,14 +181,6 @@ impl<R: Replica> Protocol for Replicas<R> {
         true
     }
 
-    fn has_queries(&self) -> bool {
-        false
-    }
-
-    fn has_publications(&self) -> bool {
-        false
-    }
-
     fn extension(&self) -> &impl ProtocolExtension<Self> {
         self
     }

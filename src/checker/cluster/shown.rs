@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter};
 use super::departures::Departures;
+use super::exchange::Exchange as _;
 use super::extension::ProtocolExtension as _;
 use super::network::Packet;
 use super::protocol::Protocol;
@@ -246,10 +247,10 @@ impl<P: Protocol> Cluster<P> {
             } => travels(MarkKind::Damaged, to, from, damaged),
             ActionOf::Answer { node, from, query } => at(MarkKind::Answer, node)
                 .from(lane(from))
-                .saying(self.protocol.query_text(query)),
+                .saying(self.protocol.exchange().query_text(query)),
             ActionOf::CorruptAnswer { node, from, query } => at(MarkKind::Damaged, node)
                 .from(lane(from))
-                .saying(self.protocol.query_text(query)),
+                .saying(self.protocol.exchange().query_text(query)),
             ActionOf::Start { node } => at(MarkKind::Start, node),
             ActionOf::Call { client, .. } => {
                 let node = self.node_of(*client) as u8;

@@ -9,6 +9,7 @@ use super::Cluster;
 use super::actions::{Action, ActionOf, cost};
 use super::bounds::{Links, Order, Publications};
 use super::change::{Change, CountsChange, CrashUpdate, NetworkChange};
+use super::exchange::Exchange as _;
 use super::extension::ProtocolExtension as _;
 use super::interruption::{Fault, Interruption};
 use super::link_fault::SPLIT;
@@ -195,10 +196,9 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::Lose { to, from, message } => {
                 let order = self.bounds.order;
                 let network = &state.network;
-                self.protocol.may_lose(message)
-                    && network
-                        .find(order, self.stream(), *to, *from, message)
-                        .is_some()
+                network
+                    .find(order, self.stream(), *to, *from, message)
+                    .is_some()
             }
             ActionOf::Partition { node } => {
                 usize::from(*node) < state.hosts.len() && state.isolated() & 1 << node == 0
@@ -325,8 +325,8 @@ impl<P: Protocol> Cluster<P> {
 
     /// Returns whether a machine has an outstanding query or publication.
     pub(super) fn is_waiting(&self, machine: &P::Machine) -> bool {
-        !self.protocol.queries(machine).is_empty()
-            || !self.protocol.publications(machine).is_empty()
+        !self.protocol.exchange().queries(machine).is_empty()
+            || !self.protocol.exchange().publications(machine).is_empty()
     }
 
     /// Returns the state change of a step that runs to completion.
@@ -733,7 +733,10 @@ impl<P: Protocol> Cluster<P> {
                 && !(self.is_cut(state, peer, node) || self.is_cut(state, node, peer))
         });
         peers.find_map(|peer| {
-            let answer = self.protocol.answer(state.machine(peer)?, query)?;
+            let answer = self
+                .protocol
+                .exchange()
+                .answer(state.machine(peer)?, query)?;
             Some((peer as u8, answer))
         })
     }
@@ -785,7 +788,8 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::GiveUp { node, query } | ActionOf::FailQuery { node, query } => {
                 let is_fault = matches!(action, ActionOf::FailQuery { .. });
                 running(*node).is_some_and(|machine| {
-                    self.asks(machine, query) && self.protocol.may_give_up(machine, query)
+                    self.asks(machine, query)
+                        && self.protocol.exchange().may_give_up(machine, query)
                 }) && self.answerer(state, *node, query).is_some() == is_fault
             }
             ActionOf::Publish { node, ticket } | ActionOf::FailPublish { node, ticket } => {
@@ -864,9 +868,9 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::Answer { node, query, from }
             | ActionOf::CorruptAnswer { node, query, from } => {
                 let peer = state.machine(usize::from(*from))?;
-                let mut answer = self.protocol.answer(peer, query)?;
+                let mut answer = self.protocol.exchange().answer(peer, query)?;
                 if matches!(action, ActionOf::CorruptAnswer { .. }) {
-                    answer = self.protocol.corrupt(answer)?;
+                    answer = self.protocol.exchange().corrupt(answer)?;
                 }
                 (*node, self.answered(query, Some(answer)))
             }
@@ -905,7 +909,7 @@ impl<P: Protocol> Cluster<P> {
     }
 
     fn asks(&self, machine: &P::Machine, query: &P::Query) -> bool {
-        self.protocol.queries(machine).contains(query)
+        self.protocol.exchange().queries(machine).contains(query)
     }
 
     fn answered(&self, query: &P::Query, answer: Option<P::Answer>) -> Event<P> {
@@ -914,7 +918,7 @@ impl<P: Protocol> Cluster<P> {
     }
 
     fn publication(&self, machine: &P::Machine, ticket: u32) -> Option<P::Message> {
-        let publications = self.protocol.publications(machine);
+        let publications = self.protocol.exchange().publications(machine);
         let found = publications.into_iter().find(|(t, _)| *t == ticket);
         found.map(|(_, message)| message)
     }
@@ -936,7 +940,9 @@ impl<P: Protocol> Cluster<P> {
         };
         if self.bounds.publications == Publications::AtOnce {
             // The end of one publication can begin another, so the list is read again each time.
-            while let Some((ticket, message)) = self.protocol.publications(&machine).pop() {
+            while let Some((ticket, message)) =
+                self.protocol.exchange().publications(&machine).pop()
+            {
                 assert!(
                     effects.len() < MAX_EFFECTS,
                     "{ENDLESS}a node never stops publishing"

@@ -8,6 +8,7 @@ use concord_search::readable::counted;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter};
+use super::exchange::Exchange as _;
 use super::extension::ProtocolExtension as _;
 use super::interruption::{Fault, Interruption};
 use super::protocol::{Effect, Protocol};
@@ -45,14 +46,18 @@ impl<P: Protocol> Cluster<P> {
             }
             ActionOf::Answer { node, query, from }
             | ActionOf::CorruptAnswer { node, query, from } => {
-                let query = protocol.query_text(query);
+                let query = protocol.exchange().query_text(query);
                 format!("{kind} {}", link_text(&query, *from, *node))
             }
             ActionOf::GiveUp { node, query } | ActionOf::FailQuery { node, query } => {
-                format!("{kind} {} at {}", protocol.query_text(query), letter(*node))
+                format!(
+                    "{kind} {} at {}",
+                    protocol.exchange().query_text(query),
+                    letter(*node)
+                )
             }
             ActionOf::Publish { node, ticket } | ActionOf::FailPublish { node, ticket } => {
-                let ticket = protocol.ticket_text(*ticket);
+                let ticket = protocol.exchange().ticket_text(*ticket);
                 format!("{kind} {ticket} of {}", letter(*node))
             }
             ActionOf::Tick { node, tick } => match protocol.extension().connection_step(tick) {
@@ -109,9 +114,10 @@ impl<P: Protocol> Cluster<P> {
     /// Returns the text of a step in a counterexample, unless that is its label.
     pub(super) fn step_text(&self, state: &State<P>, action: &Action<P>) -> Option<String> {
         let protocol = &self.protocol;
-        let request = |query| format!("the request for {}", protocol.query_text(query));
+        let request = |query| format!("the request for {}", protocol.exchange().query_text(query));
         let publication = |node: u8, ticket: u32| {
             let mut pending = protocol
+                .exchange()
                 .publications(state.machine(node.into())?)
                 .into_iter();
             let (_, message) = pending.find(|(pending, _)| *pending == ticket)?;
