@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_checker::engine::{Judgement, OpenCheck, Run};
+use concord_checker::engine::{Backend, Judgement, OpenCheck, Run};
 use concord_checker::registry::Budget;
 use concord_search::limits::{Limits, Stop};
 
-use crate::check::{Backend, Next, OnRun, Runner, verdict};
+use crate::check::{Next, OnRun, Runner, verdict};
 use crate::options::cores;
 use crate::page::{self, ModelView};
 use crate::registry::{Registry, Selected, Which, open};
@@ -89,7 +89,7 @@ fn check_quick<'a>(
         interrupt: Some(console.interrupt.clone()),
         ..Limits::default()
     };
-    let runner = Runner::new(Budget::Quick, limits, Backend::Memory, selected);
+    let runner = Runner::new(Budget::Quick, limits, vec![Backend::Memory], selected);
     let mut is_complete = true;
     runner.run(console, &mut |console, selected, run| {
         is_complete &= run.stop != Some(Stop::Interrupt);

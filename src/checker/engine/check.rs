@@ -25,7 +25,6 @@ use stateright::{Model, Representative};
 
 use super::backend::Backend;
 use super::checked::Checked;
-use super::findings::{Findings, Job};
 use super::plan::{Change, OpenCheck, Plan};
 use super::run::Search;
 use super::simulation::{Walks, recheck};
@@ -883,34 +882,28 @@ impl<M: Searchable> Check<M> {
     }
 
     fn run_on(self, backend: Backend) -> Result<Checked<M>, SearchError> {
-        let name = self.definition.name.clone();
-        Checked::of(name, move |job| self.search(job, &backend))
-    }
-
-    fn search(
-        self,
-        job: Job<'_>,
-        backend: &Backend,
-    ) -> Result<(Description<'static>, Findings), SearchError> {
-        let mut model = Typed::owned(self.model, self.definition);
-        let mut search = Search::new(job, &self.limits, &*self.observer);
-        search.max_depth = self.max_depth;
-        search.wants_examples = true;
-        search.needs_all_counts = self.options.is_breadth_first;
-        search.prints_hint = true;
-        let is_bounded = self.limits.max_states.or(self.max_depth).is_some();
-        let plan = Plan {
-            backend,
-            may_prove: matches!(backend, Backend::Memory) && !is_bounded,
-            ..Plan::new(search)
-        };
-        let open = Some(OpenCheck {
-            budget: self.limits.timeout,
-            max_states: self.limits.max_states,
-            seed: self.seed,
-        });
-        let describe = &mut |bounds: &[_]| describe(&mut model, self.options, bounds);
-        plan.check(describe, open)
+        Checked::of(self.definition.name.clone(), move |job| {
+            let mut model = Typed::owned(self.model, self.definition);
+            let mut search = Search::new(job, &self.limits, &*self.observer);
+            search.max_depth = self.max_depth;
+            search.wants_examples = true;
+            search.needs_all_counts = self.options.is_breadth_first;
+            search.prints_hint = true;
+            // A user who bounds the search or chooses its backend wants a search, and not a proof in its place.
+            let is_bounded = self.limits.max_states.or(self.max_depth).is_some();
+            let plan = Plan {
+                backend: &backend,
+                may_prove: matches!(backend, Backend::Memory) && !is_bounded,
+                ..Plan::new(search)
+            };
+            let open = Some(OpenCheck {
+                budget: self.limits.timeout,
+                max_states: self.limits.max_states,
+                seed: self.seed,
+            });
+            let describe = &mut |bounds: &[_]| describe(&mut model, self.options, bounds);
+            plan.check(describe, open)
+        })
     }
 
     /// Sets a function that constructs actions from log lines, for arguments that [`Model::actions`] cannot enumerate.

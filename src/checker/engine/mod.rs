@@ -49,7 +49,7 @@ pub fn search_unaudited(
     backend: &Backend,
     observer: &dyn Observer,
 ) -> Result<Run, SearchError> {
-    let mut findings = run::Search::new(job, limits, observer).run_on(model, backend)?;
+    let mut findings = run::Search::new(job, limits, observer).run(model, backend)?;
     findings.conclude_omissions(model);
     Ok(findings.finish(model, job))
 }

@@ -86,26 +86,20 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Runs the search. In memory, an invalid model is reported in the findings instead of as an error.
-    pub(super) fn run_on(
-        &self,
-        model: &Description<'_>,
-        backend: &Backend,
-    ) -> Result<Findings, SearchError> {
-        match backend {
-            Backend::Memory => Ok(self.run_in_memory(model)),
-            backend => self.run(model, backend),
-        }
-    }
-
     pub(super) fn run_in_memory(&self, model: &Description<'_>) -> Findings {
         let findings = self.run(model, &Backend::Memory);
-        findings.unwrap_or_else(|error| Findings::invalid(model, self.job, &error))
+        findings.expect("errors in memory are part of the findings")
     }
 
-    /// Runs the check on a backend, and returns the result for every property.
-    fn run(&self, model: &Description<'_>, backend: &Backend) -> Result<Findings, SearchError> {
-        let model = &model.with(|options| {
+    /// Runs the search, and returns the result for every property. In memory, an invalid model is reported in the
+    /// findings instead of as an error.
+    pub(super) fn run(
+        &self,
+        given: &Description<'_>,
+        backend: &Backend,
+    ) -> Result<Findings, SearchError> {
+        // Each search starts with empty caches, and its options depend on the backend.
+        let model = &given.with(|options| {
             options.is_shared = backend.shares_fingerprints();
             options.is_search = true;
             options.memory = self.limits.memory.map(|all| all / backend.local_workers());
@@ -113,6 +107,7 @@ impl<'a> Search<'a> {
         });
         let mut limits = self.limits.clone();
         if let Backend::Disk(_) = backend {
+            // A search on disk needs a limit, beyond which it spills its states.
             let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
             limits.memory.get_or_insert_with(default);
         }
@@ -130,8 +125,20 @@ impl<'a> Search<'a> {
             speculation: order.speculation(may_stop),
             backend,
         };
-        let mut findings = phases.run(model)?;
+        let mut findings = match phases.run(model) {
+            Err(error) if matches!(backend, Backend::Memory) => {
+                return Ok(Findings::invalid(given, self.job, &error));
+            }
+            result => result?,
+        };
         findings.run.notices.splice(..0, observer.given_hint());
+        self.add_caveats(model, &limits, &mut findings);
+        Ok(findings)
+    }
+
+    /// Adds the gaps of a search that the user has not asked for: the default memory limit, omitted properties and a
+    /// collision of fingerprints.
+    fn add_caveats(&self, model: &Description<'_>, limits: &Limits, findings: &mut Findings) {
         // The user has set no limit, so the report must say which one the search has reached.
         if findings.run.stop == Some(Stop::Memory)
             && limits.memory.is_none()
@@ -154,7 +161,6 @@ impl<'a> Search<'a> {
             self.observer.notice(&notice);
             findings.run.notices.insert(0, notice);
         }
-        Ok(findings)
     }
 
     /// Returns the indices of the invariants whose violation ends the search, and whether violating one of them

@@ -1,16 +1,12 @@
 //! `check --hosts` and `check --workers`.
 
 use std::fs;
-use std::panic::resume_unwind;
 use std::path::Path;
-use std::thread;
 
 use anyhow::{Context, Result, ensure};
-use concord_checker::engine::Run;
+use concord_checker::engine::Backend;
 use concord_distributed::Process;
 use concord_logs::conformance::records::read_text_document;
-use concord_search::error::SearchError;
-use concord_search::limits::{Limits, Observer};
 use concord_search::readable::visible;
 
 use super::{Check, MAX_WORKERS};
@@ -19,7 +15,7 @@ use crate::Console;
 const _: () = assert!(MAX_WORKERS == Process::MOST as i64);
 
 /// Waits for the other processes, or creates the in-process workers.
-pub(super) fn connect(check: &Check, console: &mut Console<'_>) -> Result<Vec<Process>> {
+pub(super) fn connect(check: &Check, console: &mut Console<'_>) -> Result<Vec<Backend>> {
     let processes = match (&check.hosts, check.process) {
         (Some(file), Some(index)) => {
             let hosts = hosts(file).with_context(|| format!("cannot use {}", file.display()))?;
@@ -40,35 +36,8 @@ pub(super) fn connect(check: &Check, console: &mut Console<'_>) -> Result<Vec<Pr
     };
     let disk = check.disk();
     let with_disk = |process: Process| disk.iter().fold(process, Process::disk);
-    Ok(processes.into_iter().map(with_disk).collect())
-}
-
-/// Runs `search` on each process. Only the first reports progress.
-pub(super) fn run(
-    processes: &[Process],
-    limits: &Limits,
-    observer: &dyn Observer,
-    search: &(impl Fn(&Limits, &Process, &dyn Observer) -> Result<Run, SearchError> + Sync),
-) -> Result<Run, SearchError> {
-    let limits = &Limits {
-        threads: (limits.threads / processes.len()).max(1),
-        ..limits.clone()
-    };
-    thread::scope(|scope| {
-        let start = |process| scope.spawn(move || search(limits, process, &()));
-        let others: Vec<_> = processes[1..].iter().map(start).collect();
-        let first = search(limits, &processes[0], observer);
-        // Prefer the error of the worker that failed to the others' lost connection.
-        others.into_iter().fold(first, |first, other| {
-            match (
-                first,
-                other.join().unwrap_or_else(|panic| resume_unwind(panic)),
-            ) {
-                (Err(SearchError::Lost { .. }), Err(cause)) => Err(cause),
-                (first, _) => first,
-            }
-        })
-    })
+    let processes = processes.into_iter().map(with_disk);
+    Ok(processes.map(Backend::Distributed).collect())
 }
 
 /// Reads a hosts file: one `HOST:PORT` per line, and `#` begins a comment.

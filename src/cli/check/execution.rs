@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use concord_checker::engine::{Judgement, Run};
+use concord_checker::engine::{Backend, Judgement, Run};
 use concord_search::counterexample::format::run_name;
 use concord_search::limits::{Limits, Stop};
 use concord_search::watch::Working;
@@ -14,7 +14,7 @@ use super::outcome::{Ending, Outcome, rounded};
 use super::plan::Plan;
 use super::table::Table;
 use super::{
-    Backend, Check, Next, Runner, Verbosity, failures, junit, resume, saved, summary, waiver,
+    Check, Next, Runner, Verbosity, backend, failures, junit, resume, saved, summary, waiver,
 };
 use crate::Console;
 use crate::options::Format;
@@ -24,12 +24,12 @@ impl Plan {
     /// Executes the runs. An error of a run is part of the outcome, because the earlier runs must still be reported.
     pub(super) fn run(self, console: &mut Console<'_>) -> Result<Outcome> {
         self.check.create_files()?;
-        let backend = Backend::of(&self.check, console);
+        let backends = backend::select(&self.check, console);
         let started = Instant::now();
         let mut runs = Vec::new();
-        let ending = match backend {
+        let ending = match backends {
             Err(_) if console.interrupt.load(Ordering::Relaxed) => Ending::NotStarted,
-            backend => match self.execute(backend?, &mut runs, console) {
+            backends => match self.execute(backends?, &mut runs, console) {
                 Ok(()) => Ending::Finished,
                 Err(error) => Ending::Failed(error),
             },
@@ -45,13 +45,13 @@ impl Plan {
     /// Adds each run to `runs` as it ends, and prints its line.
     fn execute(
         &self,
-        backend: Backend,
+        backends: Vec<Backend>,
         runs: &mut Vec<Run>,
         console: &mut Console<'_>,
     ) -> Result<()> {
         let check = &self.check;
         let limits = check.limits(console);
-        let mut runner = Runner::new(check.budget.budget(), limits, backend, &self.selected);
+        let mut runner = Runner::new(check.budget.budget(), limits, backends, &self.selected);
         runner.out = saved::Out::of(check.out.as_deref(), &self.registry);
         runner.saved_variants = check.saved_variants(&self.registry)?;
         let verbosity = match check.format {

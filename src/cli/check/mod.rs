@@ -44,7 +44,6 @@ use crate::options::{
 use crate::registry::{Registry, Which};
 use crate::watchdog::Watchdog;
 
-pub(crate) use backend::Backend;
 pub use bar::Bar;
 pub(crate) use failures::violation;
 pub use resume::Resume;

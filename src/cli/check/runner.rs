@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use concord_checker::engine::{Judgement, Run};
+use concord_checker::engine::{Backend, Judgement, Run};
 use concord_checker::registry::Budget;
 use concord_search::counterexample::format::{CORRECT, run_name};
 use concord_search::error::SearchError;
@@ -17,7 +17,7 @@ use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
 use concord_search::progress::Estimate;
 use concord_search::watch::Working;
 
-use super::backend::Backend;
+use super::backend::search_on_all;
 use super::bar::Bar;
 use super::saved::{self, Out};
 use crate::Console;
@@ -37,7 +37,8 @@ const LONG_RUN: Duration = Duration::from_secs(2);
 pub(crate) struct Runner<'a> {
     budget: Budget,
     limits: Limits,
-    backend: Backend,
+    /// The backend, or one for each worker of a distributed search in this process.
+    backends: Vec<Backend>,
     deadline: Option<Instant>,
     /// Every run in the order of the report.
     runs: Vec<(&'a Selected, Option<&'static str>)>,
@@ -75,7 +76,7 @@ impl<'a> Runner<'a> {
     pub(crate) fn new(
         budget: Budget,
         limits: Limits,
-        backend: Backend,
+        backends: Vec<Backend>,
         selected: &'a [Selected],
     ) -> Self {
         let variants = |selected: &'a Selected| {
@@ -85,7 +86,7 @@ impl<'a> Runner<'a> {
         let runs: Vec<_> = selected.iter().flat_map(variants).collect();
         // Two parallel runs are faster than two threads on one run. Under a memory limit, runs are sequential, because
         // otherwise chance would decide which one reaches it.
-        let is_in_memory = matches!(backend, Backend::Memory);
+        let is_in_memory = matches!(backends[..], [Backend::Memory]);
         let workers = match limits.memory {
             None if is_in_memory => limits.threads.min(runs.len()).max(1),
             _ => 1,
@@ -102,7 +103,7 @@ impl<'a> Runner<'a> {
                 .timeout
                 .and_then(|timeout| Instant::now().checked_add(timeout)),
             limits,
-            backend,
+            backends,
             workers,
             waiting: Mutex::new((0..runs.len()).map(|at| ((first, at), None)).collect()),
             runs,
@@ -249,9 +250,10 @@ impl<'a> Runner<'a> {
             out: (self.out).filter(|_| self.saves(subject.name(), variant.unwrap_or(CORRECT))),
             paths: RefCell::default(),
         };
-        let result = self
-            .backend
-            .check(&**subject, variant, self.budget, &limits, &watcher);
+        let search = |limits: &Limits, backend: &Backend, observer: &dyn Observer| {
+            subject.search(variant, self.budget, limits, backend, observer)
+        };
+        let result = search_on_all(&self.backends, &limits, &watcher, &search);
         for reason in result.iter().flat_map(Run::reasons) {
             watcher.note(&reason);
         }

@@ -129,7 +129,7 @@ impl Decision<'_> {
             ..self.search
         };
         let model = models.audited(&self.changes);
-        let mut accepted = search.run_on(model, self.backend)?;
+        let mut accepted = search.run(model, self.backend)?;
         accepted.changes.clone_from(&self.changes);
         let mut partial = Vec::new();
         for deepening in model.deepening() {
