@@ -1,11 +1,13 @@
 //! Models of catalog nodes that share one store. Each atomic operation is an action: a step of a save, split,
 //! bootstrap, sync or snapshot, a start, a crash, or a write from outside the catalog.
+//!
+//! These models are not presets of the walks' world, because a world ends a path at its first violation. Here the path
+//! goes on, so that a variant shows both a commit at a wrong timestamp and the save that is lost because of it.
 
 mod display;
 mod driver_bug;
 mod families;
 mod history;
-mod oracle;
 mod properties;
 mod state;
 mod text;
@@ -28,7 +30,6 @@ use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Lane, Mark, M
 use driver_bug::{DriverBug, PendingWrite};
 pub use families::{models, observed};
 use history::{History, Intent, Met, wrong};
-use oracle::{Op, Ret};
 use serde::{Deserialize, Serialize};
 use state::State;
 use stateright::{Model, Property as Peer};
@@ -59,8 +60,6 @@ pub struct Nodes {
     rebootstraps: bool,
     /// Whether all nodes have bootstrapped in the initial state.
     seeded: bool,
-    /// Whether calls and results are recorded for the linearizability check.
-    linear: bool,
     fair: bool,
     /// The names of the witnesses for which the workload was chosen, and of the properties that do not follow from it.
     claimed: &'static [&'static str],
@@ -260,7 +259,6 @@ impl Nodes {
     fn ask(&self, last: &Cluster, next: &mut Cluster, client: u8, call: Call) -> Option<()> {
         let node = self.clients[usize::from(client)].node;
         self.has_booted(last, node).then_some(())?;
-        next.history.invoked(client, operation(&call));
         self.begin(last, next, node, CLIENTS + client, call)
     }
 
@@ -287,12 +285,10 @@ impl Nodes {
         next.history.note_met(Met::CrashWithin, is_within);
         feed(next, Input::Crash { node });
         story::event(MarkKind::Crash, &letter(node));
-        next.history.engine(node, None);
         *next.failing &= !(1 << node);
-        for (index, (spec, client)) in (0..).zip(self.clients.iter().zip(&mut next.clients)) {
+        for (spec, client) in self.clients.iter().zip(&mut next.clients) {
             // The node's clients abandon their calls.
             if spec.node == node && usize::from(client.at) < spec.edits.len() {
-                next.history.interrupted(index);
                 client.pending = None;
                 if client.seen.take().is_some() {
                     client.at += 1;
@@ -317,31 +313,41 @@ impl Nodes {
         self.advance(last, next, node, task)
     }
 
+    /// Takes the next step of a task, and checks its effects on the engine and the store, and its result if it ends.
     fn advance(&self, last: &Cluster, next: &mut Cluster, node: u8, task: u8) -> Option<()> {
         let before = next.core.node(node)?.tasks.get(&task)?.clone();
-        let engine = next.core.node(node)?.engine.version();
+        let old_version = next.core.node(node)?.engine.version();
         let output = match self.bug {
             Some(bug) => bug.advance(next, node, task, &before),
             None => feed(next, Input::Advance { node, task }),
         };
-        let version = next.core.node(node)?.engine.version();
-        if version != engine {
-            next.history.engine(node, Some(version));
-            next.history.note_met(Met::WentBack, version < engine);
-        }
+
+        let new_version = next.core.node(node)?.engine.version();
+        let went_back = new_version < old_version;
+        wrong!(
+            next.history,
+            EngineVersion,
+            went_back,
+            "{} should stay at version {old_version} or later, but falls to version {new_version}",
+            letter(node)
+        );
+        next.history.note_met(Met::WentBack, went_back);
+
+        // A client's commit is checked against the snapshot that it read. A bootstrap and a sync have no client.
         let client = task.checked_sub(CLIENTS);
-        let seen = client.and_then(|client| last.clients[usize::from(client)].seen.clone());
-        let intent = seen.as_ref().map(|seen| Intent {
+        let seen = client.and_then(|client| last.clients[usize::from(client)].seen.as_ref());
+        let intent = seen.map(|seen| Intent {
             expected: seen.version,
             base: &seen.routes,
             splits: matches!(before, Task::Splitting(_)),
         });
-        let mut history = std::mem::take(&mut next.history);
-        history.wrote(&last.core, &next.core, intent.as_ref());
+        next.history.wrote(&last.core, &next.core, intent.as_ref());
+
         let result = match output {
             Some(Output::Done { result, .. }) => Some(result),
             _ => None,
         };
+        // Only a counterexample's steps are described.
         if story::is_told() {
             let after = next.core.node(node)?.tasks.get(&task);
             match client.and_then(|client| next.clients[usize::from(client)].pending) {
@@ -351,62 +357,48 @@ impl Nodes {
         }
         if let Some(result) = result {
             match client {
-                Some(client) => self.called(next, &mut history, client, (&before, engine), result),
-                None if task == BOOTSTRAP => booted(next, &mut history, node, result),
-                None => synced(next, &mut history, node, (&before, engine), result),
+                Some(client) => self.called(next, client, old_version, result),
+                None if task == BOOTSTRAP => booted(next, node, result),
+                None => synced(next, node, &before, old_version, result),
             }
         }
-        next.history = history;
         Some(())
     }
 
-    /// Records the result of a client's call.
+    /// Records the result of a client's call. `engine_version` is that of its node before the call's last step.
     fn called(
         &self,
         next: &mut Cluster,
-        history: &mut History,
         client: u8,
-        (before, engine): (&Task, u64),
+        engine_version: u64,
         result: Result<Returned, Error>,
     ) {
         let edit = self.edit(next, client);
         let progress = &mut *next.clients[usize::from(client)];
+        let history = &mut next.history;
         if let Ok(Returned::Snapshot(snapshot)) = result {
             history.read(snapshot.version, &snapshot.routes);
-            history.returned(
-                client,
-                Ret::Snapshot(snapshot.version, snapshot.routes.clone()),
-            );
-            match edit {
-                Some(Edit::Read) | None => progress.at += 1,
-                Some(_) => progress.seen = Some(Arc::new(snapshot)),
-            }
+            progress.seen = Some(Arc::new(snapshot));
             return;
         }
+
+        // Any other result ends the edit, because a client never retries.
         let seen = progress.seen.take();
         progress.at += 1;
         match &result {
-            Ok(returned) => {
-                if let Returned::Saved(saved) = returned {
-                    history.returned(client, Ret::Saved(saved.version));
-                }
-                if let Returned::Split(split) = returned {
-                    history.note_met(Met::NewerEngine, engine > split.version);
-                    history.note_met(Met::FencedSplit, split.left.state != RouteState::Active);
-                }
+            Ok(Returned::Split(split)) => {
+                history.note_met(Met::NewerEngine, engine_version > split.version);
+                history.note_met(Met::FencedSplit, split.left.state != RouteState::Active);
             }
+            Ok(_) => {}
             // A revived route can start at the split key.
-            Err(Error::SplitKeyAtBoundary { .. }) if splits_at_boundary(edit, seen.as_deref()) => {
-                history.returned(client, Ret::Refused);
-            }
-            Err(error) => {
-                history.returned(client, Ret::Refused);
-                self.failed(history, before, error, seen.as_deref());
-            }
+            Err(Error::SplitKeyAtBoundary { .. }) if splits_at_boundary(edit, seen.as_deref()) => {}
+            Err(error) => self.failed(history, error, seen.as_deref()),
         }
     }
 
-    fn failed(&self, history: &mut History, before: &Task, error: &Error, seen: Option<&Snapshot>) {
+    /// Checks that a client's call has failed for a valid reason. `seen` is the snapshot on which its edit is based.
+    fn failed(&self, history: &mut History, error: &Error, seen: Option<&Snapshot>) {
         match error {
             Error::SnapshotVersionStale { .. } => wrong!(
                 history,
@@ -415,7 +407,6 @@ impl Nodes {
                 "the store has committed the split and is at version {}, so the call should succeed, but it fails: {error}",
                 history.last.version
             ),
-            _ if matches!(before, Task::Adopting(..)) => history.note_met(Met::SplitFailed, true),
             Error::VersionMismatch { .. } | Error::CatalogConflict { .. } => {
                 let alone = seen.is_some_and(|seen| seen.version == history.last.version);
                 wrong!(
@@ -449,16 +440,6 @@ fn stage_of(task: &Task) -> Stage {
     }
 }
 
-fn operation(call: &Call) -> Op {
-    match call {
-        Call::Save { expected, routes } => Op::Save {
-            expected: *expected,
-            routes: routes.clone(),
-        },
-        _ => Op::Snapshot,
-    }
-}
-
 /// Returns whether an edit splits the table that its client has read at the start of a route.
 fn splits_at_boundary(edit: Option<Edit>, seen: Option<&Snapshot>) -> bool {
     let (Some(Edit::Split(key)), Some(seen)) = (edit, seen) else {
@@ -487,7 +468,9 @@ fn unreadable(history: &mut History, error: &Error) {
     );
 }
 
-fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Returned, Error>) {
+/// Checks that a bootstrap has returned a committed table, which is not older than the version at its beginning.
+fn booted(next: &mut Cluster, node: u8, result: Result<Returned, Error>) {
+    let history = &mut next.history;
     let began = next.booting[usize::from(node)];
     match result {
         Ok(Returned::Bootstrapped(Snapshot {
@@ -530,24 +513,25 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
     }
 }
 
+/// Records the result of a sync. `before` and `engine_version` are the task and the version before its last step.
 fn synced(
     next: &mut Cluster,
-    history: &mut History,
     node: u8,
-    (before, engine): (&Task, u64),
+    before: &Task,
+    engine_version: u64,
     result: Result<Returned, Error>,
 ) {
+    let history = &mut next.history;
     let bit = 1 << node;
     if let Task::Syncing(syncing) = before {
         let is_stale = syncing
             .read()
-            .is_some_and(|(version, newer)| newer && version < engine);
+            .is_some_and(|(version, newer)| newer && version < engine_version);
         history.note_met(Met::StaleSync, is_stale);
     }
     match result {
         Ok(_) => *next.failing &= !bit,
         Err(error) => {
-            history.note_met(Met::SyncFails, *next.failing & bit != 0);
             *next.failing |= bit;
             unreadable(history, &error);
         }
@@ -569,16 +553,13 @@ impl Model for Nodes {
             crashes: Part::new(self.crashes),
             rollbacks: Part::new(self.rollbacks),
             registrations: Part::new(self.registrations),
-            history: History::new(nodes),
+            history: History::default(),
         };
         if self.seeded {
             for node in 0..nodes as u8 {
                 self.settle(&mut state, Action::Start(node));
                 self.settle(&mut state, Action::Bootstrap(node));
             }
-        }
-        if self.linear {
-            state.history.record();
         }
         vec![state]
     }
