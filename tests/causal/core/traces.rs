@@ -4,6 +4,8 @@ mod codecs;
 mod forms;
 mod nodes;
 mod random;
+mod requests;
+mod scan;
 
 use std::io::Cursor;
 

@@ -20,7 +20,6 @@ mod interpreter;
 mod reference;
 
 pub use interpreter::{held, replay, together};
-pub use reference::crash::CrashPoint;
 pub use reference::deliverability::Deliverability;
 pub use reference::delivery::{Found, Pending, Scan};
 pub use reference::error::{

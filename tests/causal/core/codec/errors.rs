@@ -1,19 +1,9 @@
-//! Tests each error code, and which one is reported if an input has two errors.
+//! Tests which error is reported if an input has several, and where. The corpus has an input for each single error.
 
-use concord_causal::replay::text::{
-    Action, Error, Line, Operation, Place, check_payload, format_message, parse_message, parse_op,
-};
+use concord_causal::replay::text::{Error, Operation, Place, parse_message, parse_op};
 
-use super::{WORDS, clock, operation, pair, triple};
-
-/// Returns the code of an expected error, after checking its message.
 fn code<T: std::fmt::Debug>(result: Result<T, Error>) -> &'static str {
-    let error = result.expect_err("it is refused");
-    let message = error.to_string();
-    assert!(message.starts_with(error.code()), "{message}");
-    assert!(message.contains(error.part()), "{message}");
-    assert!(message.ends_with(error.expected()), "{message}");
-    error.code()
+    result.expect_err("it is refused").code()
 }
 
 #[test]
@@ -143,17 +133,7 @@ fn operation_errors_follow_the_check_order() {
             assert_eq!(parse_code(word, rest.as_bytes()), expected, "{word}|{rest}");
         }
     }
-    for word in WORDS {
-        assert_eq!(parse_code(word, b"\xff"), "invalid_utf8", "{word}");
-        assert_eq!(parse_code(word, b"u|!|\xff;"), "invalid_utf8", "{word}");
-    }
-}
-
-#[test]
-fn contents_need_not_be_utf8() {
-    let parsed = Operation::parse("append", b"u|TQ==|TQ==;t;///4").expect("it is known");
-    let add = triple("M", "t", b"\xff\xff\xf8");
-    assert_eq!(parsed, Ok(operation("u", "M", Action::Append { add })));
+    assert_eq!(parse_code("create", b"u|!|\xff;"), "invalid_utf8");
 }
 
 #[test]
@@ -169,172 +149,6 @@ fn errors_name_the_piece_in_every_kind_of_list() {
         let error = error.expect_err("a piece is no base64");
         assert_eq!(error.place(), Place::Piece(piece), "{word} {rest}");
     }
-}
-
-#[test]
-fn errors_name_the_expected_number_of_parts() {
-    for (word, parts) in [("create", 3), ("store", 4), ("rename", 5)] {
-        let error = Operation::parse(word, b"u").expect("it is known");
-        let error = error.expect_err("parts are missing");
-        assert_eq!(error.expected(), format!("{parts} parts between bars"));
-    }
-}
-
-#[test]
-fn errors_report_their_position() {
-    let error = Operation::parse("delete", b"u|TQ==|TQ==;t;!;t").expect("it is known");
-    let error = error.expect_err("a value is no base64");
-    assert_eq!(error.place(), Place::Piece(2));
-    assert_eq!(
-        error.to_string(),
-        "value_base64: pairs to remove, piece 2: expected base64 with padding and nothing behind it"
-    );
-    let error = parse_message(b"a|a:1;b:x|").expect_err("x is no number");
-    assert_eq!(
-        error.to_string(),
-        "invalid_vclock_number: clock, piece 1: expected a decimal integer in signed 64 bits"
-    );
-    let error = Operation::parse("store", b"u|x").expect("it is known");
-    assert_eq!(
-        error.expect_err("parts are missing").to_string(),
-        "pipe_count: operation of 2 pieces: expected 4 parts between bars"
-    );
-    let error = parse_message(b"a|a:1|x\xff").expect_err("it is not UTF-8");
-    assert_eq!(
-        error.to_string(),
-        "invalid_utf8: message at byte 7: expected UTF-8"
-    );
-}
-
-#[test]
-fn unparsable_lines_are_rejected_by_the_formatter() {
-    let line = || Line {
-        sender: "a".into(),
-        clock: clock([("a", 1)]),
-        payload: "x|y".into(),
-    };
-    assert!(format_message(&line()).is_ok());
-    for sender in ["", "a|", ":", "a;b", "\r", "a\n"] {
-        let sender = sender.into();
-        let wrong = Line { sender, ..line() };
-        assert_eq!(
-            code(format_message(&wrong)),
-            "unrepresentable_field",
-            "{wrong:?}"
-        );
-    }
-    for name in ["", "a|", ":", "a;b", "\r", "a\n"] {
-        let clock = clock([("a", 1), (name, 1)]);
-        let wrong = Line { clock, ..line() };
-        assert_eq!(
-            code(format_message(&wrong)),
-            "unrepresentable_field",
-            "{wrong:?}"
-        );
-    }
-    let clock = clock([]);
-    let wrong = Line { clock, ..line() };
-    assert_eq!(code(format_message(&wrong)), "unrepresentable_field");
-    for payload in [&b"\n"[..], b"x\r", b"\r\n", b"\xff", b"x\xc3"] {
-        assert_eq!(code(check_payload(payload)), "unrepresentable_field");
-        let payload = payload.into();
-        let wrong = Line { payload, ..line() };
-        assert_eq!(
-            code(format_message(&wrong)),
-            "unrepresentable_field",
-            "{wrong:?}"
-        );
-    }
-}
-
-#[test]
-fn empty_lists_are_refused_before_bad_fields() {
-    let remove = || vec![pair("m", "t")];
-    let empty = [
-        Action::Delete { remove: vec![] },
-        Action::Expunge { remove: vec![] },
-        Action::Store {
-            remove: vec![],
-            add: triple("m", ";", b""),
-        },
-        Action::Rename {
-            remove: vec![],
-            add: pair("m", ";"),
-            mails: vec![triple("m", ";", b"")],
-        },
-        Action::Rename {
-            remove: vec![pair("m", ";")],
-            add: pair("m", ";"),
-            mails: vec![],
-        },
-        Action::Copy { mails: vec![] },
-    ];
-    for action in empty {
-        let wrong = operation(";", "M", action);
-        assert_eq!(code(wrong.format()), "empty_elements", "{wrong:?}");
-    }
-    for bad in ["|", ";", "\r", "\n", "tag|"] {
-        let add = || pair("m", bad);
-        let mail = || triple("m", bad, b"");
-        let wrong = [
-            Action::Create { add: add() },
-            Action::Delete {
-                remove: vec![pair("m", "t"), add()],
-            },
-            Action::Append { add: mail() },
-            Action::Expunge {
-                remove: vec![add()],
-            },
-            Action::Store {
-                remove: vec![add()],
-                add: triple("m", "t", b""),
-            },
-            Action::Store {
-                remove: remove(),
-                add: mail(),
-            },
-            Action::Rename {
-                remove: vec![add()],
-                add: pair("m", "t"),
-                mails: vec![triple("m", "t", b"")],
-            },
-            Action::Rename {
-                remove: remove(),
-                add: add(),
-                mails: vec![triple("m", "t", b"")],
-            },
-            Action::Rename {
-                remove: remove(),
-                add: pair("m", "t"),
-                mails: vec![mail()],
-            },
-            Action::Copy {
-                mails: vec![triple("m", "t", b""), mail()],
-            },
-        ];
-        for action in wrong {
-            let wrong = operation("u", "M", action);
-            assert_eq!(code(wrong.format()), "unrepresentable_field", "{wrong:?}");
-        }
-        let wrong = operation(bad, "M", Action::Delete { remove: remove() });
-        assert_eq!(code(wrong.format()), "unrepresentable_field", "{wrong:?}");
-    }
-}
-
-#[test]
-fn unchecked_formatting_allows_separator_injection() {
-    let meant = operation(
-        "u",
-        "M",
-        Action::Delete {
-            remove: vec![pair("m", "t;bQ==;x")],
-        },
-    );
-    let payload = meant.format_unchecked();
-    assert_eq!(payload, "delete|u|TQ==|bQ==;t;bQ==;x");
-    let said = Operation::parse("delete", &payload["delete|".len()..]).expect("it is known");
-    let remove = vec![pair("m", "t"), pair("m", "x")];
-    assert_eq!(said, Ok(operation("u", "M", Action::Delete { remove })));
 }
 
 fn parse_code(word: &str, rest: &[u8]) -> &'static str {

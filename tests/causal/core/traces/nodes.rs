@@ -1,31 +1,29 @@
 //! Tests the trace operations on nodes (spec 11.3).
 
 use concord_causal::framed::{Append, Create, Msg, frame};
+use concord_causal::replay::Holdings;
 use serde_json::{Value, json};
 
-use super::forms::{forms, step};
 use super::{conforms, conforms_to, connection, hex, run, trace, verdict};
 
 #[test]
 fn unknown_node_and_node_down_errors_take_precedence() {
-    for (profile, op, mut args, required) in forms() {
-        if !required.contains(&"node") {
-            continue;
-        }
-        let fails =
-            |args: &Value, code: &str| json!({"op": op, "args": args, "fails": code}).to_string();
-        let down = if ["recover", "lose_data"].contains(&op) {
-            ""
-        } else {
-            &fails(&args, "node_down")
-        };
-        conforms(
-            profile,
-            &format!("a shutdown -> {{\"log\":0,\"send_log\":0}}\n{down}"),
+    for call in [
+        "delete user=u mailbox=M",
+        "flush peer=z",
+        "ack peer=b seq=9",
+        "receive wire=0a",
+        "apply_ready",
+        "clock",
+        "holdings",
+        "join holdings=0a",
+    ] {
+        let steps = format!(
+            "z {call} ! unknown_node
+             a crash point=idle -> null
+             a {call} ! node_down"
         );
-        conforms(profile, &format!("a crash point=idle -> null\n{down}"));
-        args["node"] = json!("z");
-        conforms(profile, &fails(&args, "unknown_node"));
+        conforms("text", &steps);
     }
 }
 
@@ -83,6 +81,79 @@ fn lost_directory_is_restored_from_its_backup() {
             "#
         ),
     );
+}
+
+#[test]
+fn take_over_delivers_the_waiting_messages_of_peers_and_join_keeps_them() {
+    /// Returns the snapshot of a peer that has received these lines and delivered nothing.
+    fn holding(lines: &[&'static str]) -> String {
+        let holdings = Holdings {
+            log: lines.iter().map(|line| (*line).into()).collect(),
+            ..Holdings::default()
+        };
+        hex(holdings.to_bytes())
+    }
+
+    // The second message of c waits for the first one, which nobody has.
+    let waits = "c|c:2|x";
+    let (of_b, of_c) = (holding(&[APPEND, waits]), holding(&[waits, CREATE]));
+    let ahead = Holdings {
+        clock: [("a".to_owned(), 1)].into(),
+        ..Holdings::default()
+    };
+    let ahead = hex(ahead.to_bytes());
+    conforms(
+        "text",
+        &format!(
+            r#"
+            a join holdings="{ahead}" ! missing_message
+            a take_over common=0 peers={{"b":"{of_b}"}} ! missing_message
+            a join holdings="{of_c}" -> {{"clock":{{"a":0,"b":0,"c":0}},"log":1,"send_log":0}}
+            a log -> {{"count":1,"entries":[["c",2]]}}
+            a take_over common=0 peers={{"b":"{of_b}","c":"{of_c}"}} -> {{"clock":{{"a":2,"b":0,"c":0}},"log":1,"send_log":0}}
+            a log -> {{"count":1,"entries":[["c",2]]}}
+            a join holdings="" -> {{"clock":{{"a":2,"b":0,"c":0}},"log":1,"send_log":0}}
+            a values user=u mailbox=M -> ["m"]
+            "#
+        ),
+    );
+}
+
+#[test]
+fn invalid_transfer_reports_its_first_error_and_stores_nothing() {
+    let nothing = r#"b log -> {"count":0,"entries":[]}"#;
+    for (line, code) in [
+        ("x|x:y|y", "invalid_vclock_number"),
+        ("x|x:-1;y:1|y", "unknown_sender"),
+        ("b|b:-1;y:1|y", "from_self"),
+        ("a|a:0;c:-1;y:0|y", "negative_clock_value"),
+        ("a|c:1;y:0|y", "unknown_clock_node"),
+        ("a|c:1|y", "missing_own_entry"),
+        ("a|a:0;c:1|y", "missing_own_entry"),
+    ] {
+        let wire = connection(line);
+        conforms(
+            "text",
+            &format!("b receive wire=\"{wire}\" ! {code}\n{nothing}"),
+        );
+    }
+    let valid = frame(&create(&[("a", 1)], "t").encode());
+    let no_own_entry = frame(&create(&[], "t").encode());
+    let stranger = frame(&create(&[("y", 1)], "t").encode());
+    let cases: [(&[&[u8]], &str); 4] = [
+        // The whole bulk is decoded before its messages are checked, one after the other.
+        (&[&stranger, b"1;\x08", b"x"], "invalid_frame_length"),
+        (&[&stranger, b"1;\x08"], "invalid_protobuf"),
+        (&[&valid, &stranger], "unknown_clock_node"),
+        (&[&valid, &no_own_entry, &stranger], "missing_own_entry"),
+    ];
+    for (frames, code) in cases {
+        let wire = hex(frames.concat());
+        conforms(
+            "framed",
+            &format!("b receive wire=\"{wire}\" ! {code}\n{nothing}"),
+        );
+    }
 }
 
 #[test]
@@ -225,7 +296,7 @@ fn text_profile_set_operations_conform() {
     );
 }
 
-fn create(clock: &[(&str, u32)], tag: &str) -> Msg {
+pub(super) fn create(clock: &[(&str, u32)], tag: &str) -> Msg {
     Msg {
         replica: "a".into(),
         vclock: clock
@@ -259,7 +330,8 @@ fn frames() -> [Vec<u8>; 2] {
     [create, append].map(|msg| frame(&msg.encode()).to_vec())
 }
 
-fn framed_messages() -> String {
+/// Returns the steps that submit a's first two messages in the framed profile.
+pub(super) fn framed_messages() -> String {
     let [create, append] = frames().map(hex);
     format!(
         r#"
@@ -323,7 +395,7 @@ fn crash(node: &str, point: &Value, op: &str, mut args: Value) -> String {
     let mut crash = point.clone();
     crash["node"] = json!(node);
     crash["during"] = json!({"op": op, "args": args});
-    step("crash", &crash)
+    json!({"op": "crash", "args": crash, "returns": null}).to_string()
 }
 
 fn recovers(node: &str, clock_of_a: u64, discarded: usize, log: usize, send_log: usize) -> String {

@@ -21,6 +21,8 @@ enum Step {
     /// Flushes to a peer, which stores and confirms everything.
     Transfer(usize),
     Apply(Option<u64>),
+    /// Joins the state of a peer into the node's own.
+    Join(usize),
 }
 
 /// One of the crash points of a step, and the number of bytes that a torn write leaves.
@@ -36,6 +38,7 @@ fn step() -> impl Strategy<Value = (usize, Step, Crash)> {
         1 => any::<Index>().prop_map(Step::Receive),
         3 => (1..NODES.len()).prop_map(Step::Transfer),
         3 => prop::option::of(1..3_u64).prop_map(Step::Apply),
+        1 => (1..NODES.len()).prop_map(Step::Join),
     ];
     let crash = prop::option::weighted(0.2, (any::<Index>(), 1..60_u64));
     (0..NODES.len(), step, crash)
@@ -142,6 +145,18 @@ impl Recording {
                     }
                     assert_eq!(clock(&result), self.clocks[node], "clock_is_delivered");
                 }
+            }
+            Step::Join(distance) => {
+                let peer = (node + distance) % NODES.len();
+                let holdings = self.call(peer, "holdings", json!({}), None);
+                let joined = self.call(node, "join", json!({"holdings": holdings["wire"]}), None);
+                let (own, theirs) = (self.clocks[node], self.clocks[peer]);
+                self.clocks[node] = std::array::from_fn(|member| own[member].max(theirs[member]));
+                assert_eq!(
+                    clock(&joined),
+                    self.clocks[node],
+                    "a join merges the clocks"
+                );
             }
         }
     }

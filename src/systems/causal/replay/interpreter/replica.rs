@@ -5,7 +5,8 @@ use concord_trace::Answer;
 
 use super::call::Call;
 use crate::process::migration::EarlierState;
-use crate::replay::{CrashPoint, Element, Input, Request, Settings, State, SubmitError};
+use crate::replay::reference::crash::CrashPoint;
+use crate::replay::{Element, Input, Request, Settings, State, SubmitError};
 use crate::replica::{Replica, Store, Update, UpdateError};
 use crate::trace::{submitted, updated};
 
