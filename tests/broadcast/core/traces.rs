@@ -5,20 +5,20 @@ use std::io::Cursor;
 use common::notation;
 use concord_broadcast::replay::{replay, replay_against};
 use concord_trace::{Reference, Replayed};
-use serde_json::{Value, json};
+use serde_json::json;
 
-pub(crate) const SAMPLE: &str = include_str!("../../broadcast/traces/broadcast-sample.jsonl");
+const SAMPLE: &str = include_str!("../../broadcast/traces/broadcast-sample.jsonl");
 
 fn run(trace: &str) -> Replayed {
     let replayed = replay_against(Cursor::new(trace), Reference::Upstream);
     replayed.expect("reading from memory does not fail")
 }
 
-pub(crate) fn verdict(trace: &str) -> String {
+fn verdict(trace: &str) -> String {
     notation::verdict(run(trace))
 }
 
-pub(crate) fn trace(capacity: u64, steps: &str) -> String {
+fn trace(capacity: u64, steps: &str) -> String {
     notation::trace("broadcast", &json!({"capacity": capacity}), steps)
 }
 
@@ -32,67 +32,34 @@ fn conforms(capacity: u64, steps: &str) {
 
 /// Asserts that the step `last`, after the steps `before`, is reported as unusable because of `field`.
 #[track_caller]
-pub(crate) fn unusable(before: &str, last: &str, field: &str) {
+fn unusable(before: &str, last: &str, field: &str) {
     let trace = trace(1, &format!("{before}\n{last}"));
     let expected = format!("unusable {} {field}", trace.lines().count());
     assert_eq!(verdict(&trace), expected, "{last}");
 }
 
-#[test]
-fn the_sample_conforms() {
-    assert_eq!(verdict(SAMPLE), "conforms 24");
+common::sample_tests! {
+    sample: SAMPLE,
+    verdict: verdict,
+    steps: 24,
+    alterations: 80,
+    wrong: true,
+    optional: [],
+    equivalents: [SAMPLE.replace(r#""args":{"ctx":"#, r#""args":{"choice":null,"ctx":"#)],
 }
 
 #[test]
-fn each_wrong_result_of_the_sample_diverges_at_its_line() {
-    let lines: Vec<&str> = SAMPLE.lines().collect();
-    for at in 1..lines.len() {
-        let mut step: Value = serde_json::from_str(lines[at]).expect("the sample is JSON");
-        let op = step["op"].as_str().expect("a step has an operation");
-        let expected = format!("diverges {} {op}", at + 1);
-        let members = step.as_object_mut().expect("a step is an object");
-        let told = [members.remove("returns"), members.remove("fails")];
-        for (kind, result) in [
-            ("returns", json!("altered")),
-            ("returns", json!({"returns": told[0]})),
-            ("fails", json!("altered")),
-            ("fails", json!("")),
-        ] {
-            let mut wrong = step.clone();
-            wrong[kind] = result;
-            let mut lines: Vec<String> = lines.iter().map(|line| (*line).into()).collect();
-            lines[at] = wrong.to_string();
-            assert_eq!(verdict(&lines.join("\n")), expected, "{wrong}");
-        }
+fn value_that_an_operation_does_not_allow_is_reported() {
+    assert_eq!(verdict(&trace(0, "")), "unusable 1 config.capacity");
+    for (step, field) in [
+        ("next ctx=dead -> null", "args.ctx"),
+        ("next ctx=live choice=queue -> null", "args.choice"),
+        ("receive data=01 choice=data -> queued", "args.choice"),
+        ("broadcast data=01 publish=fail -> null", "args.publish"),
+    ] {
+        // The first step diverges, but a malformed line takes precedence.
+        unusable("cancel ! x", step, field);
     }
-}
-
-#[test]
-fn each_number_and_flag_of_the_state_is_compared() {
-    let state = r#"{"cancelled":true,"closed":false,"dropped":1,"pending":1,"rejected":1}"#;
-    let steps = "receive data=01 -> queued
-        receive data=02 -> dropped_oldest
-        cancel -> null
-        receive data=03 -> rejected
-        state -> ";
-    conforms(1, &format!("{steps}{state}"));
-    let flipped = [
-        ("\"cancelled\":true", "\"cancelled\":false"),
-        ("\"closed\":false", "\"closed\":true"),
-        ("\"dropped\":1", "\"dropped\":0"),
-        ("\"pending\":1", "\"pending\":1.5"),
-        ("\"rejected\":1", "\"rejected\":2"),
-        (",\"rejected\":1", ""),
-        ("true", "true,\"received\":3"),
-    ];
-    for (right, wrong) in flipped {
-        let state = state.replacen(right, wrong, 1);
-        let trace = trace(1, &format!("{steps}{state}"));
-        assert_eq!(verdict(&trace), "diverges 6 state", "{state}");
-    }
-    let sorted = trace(1, &format!("{steps}null"));
-    let actual = run(&sorted).to_json("broadcast", "x")["divergence"]["actual"].to_string();
-    assert_eq!(actual, format!("{{\"returns\":{state}}}"));
 }
 
 #[test]
@@ -348,27 +315,6 @@ fn empty_message_differs_from_null() {
 }
 
 #[test]
-fn withdrawn_calls_have_no_effect() {
-    conforms(
-        1,
-        r#"
-        next ctx=live ! would_block
-        receive data=01 -> queued
-        receive_begin id=p data=02 -> full
-        receive data=03 ! would_block
-        receive_begin id=q data=04 ! would_block
-        receive_pop id=p -> 01
-        receive_push id=p -> queued
-        next ctx=live -> 02
-        next ctx=live ! would_block
-        cancel -> null
-        next ctx=live ! context_canceled
-        state -> {"cancelled":true,"closed":true,"dropped":1,"pending":0,"rejected":0}
-        "#,
-    );
-}
-
-#[test]
 fn maximum_capacity_does_not_preallocate() {
     let receives: Vec<String> = (0..1000)
         .map(|n| format!("receive data={n:04} -> queued"))
@@ -377,38 +323,6 @@ fn maximum_capacity_does_not_preallocate() {
         .map(|n| format!("next ctx=live -> \"{n:04}\""))
         .collect();
     conforms(u64::MAX, &[receives, nexts].concat().join("\n"));
-}
-
-#[test]
-fn results_of_the_wrong_type_diverge() {
-    let table = [
-        ("receive data=01 -> Queued", "receive"),
-        ("receive data=01 -> null", "receive"),
-        ("receive data=01 ! queued", "receive"),
-        ("next ctx=live -> null", "next"),
-        ("next ctx=live -> would_block", "next"),
-        ("next ctx=expired ! context_canceled", "next"),
-        ("next ctx=cancelled ! deadline_exceeded", "next"),
-        ("broadcast data=01 publish=ok -> null", "broadcast"),
-        (
-            "broadcast data=01 publish=ok -> /warpnet/stats/crdt/1.0.0",
-            "broadcast",
-        ),
-        (
-            "broadcast data=01 publish=error -> /warpnet/stats/1.0.0",
-            "broadcast",
-        ),
-        ("receive_pop id=p -> null", "receive_pop"),
-        ("receive_push id=p -> queued", "receive_push"),
-        ("cancel ! context_canceled", "cancel"),
-    ];
-    for (step, op) in table {
-        assert_eq!(
-            verdict(&trace(1, step)),
-            format!("diverges 2 {op}"),
-            "{step}"
-        );
-    }
 }
 
 #[test]

@@ -26,14 +26,14 @@ impl Wake for Wakes {
 type Answer<M> = Result<Dequeued<M>, Stop>;
 
 /// One call of `take`, with a signal of its own.
-pub(crate) struct Task<M> {
+struct Task<M> {
     future: Pin<Box<dyn Future<Output = Answer<M>>>>,
-    pub(crate) signal: Signal<M>,
+    signal: Signal<M>,
     wakes: Arc<Wakes>,
 }
 
 impl<M: 'static> Task<M> {
-    pub(crate) fn new(inbox: &Inbox<M>) -> Self {
+    fn new(inbox: &Inbox<M>) -> Self {
         let (consumer, signal) = inbox.with_signal();
         Self {
             future: Box::pin(async move { consumer.take().await }),
@@ -43,7 +43,7 @@ impl<M: 'static> Task<M> {
     }
 
     /// Polls the future with a new waker.
-    pub(crate) fn poll(&mut self) -> Option<Answer<M>> {
+    fn poll(&mut self) -> Option<Answer<M>> {
         self.wakes = Arc::default();
         let waker = Waker::from(Arc::clone(&self.wakes));
         match self.future.as_mut().poll(&mut Context::from_waker(&waker)) {

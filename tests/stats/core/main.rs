@@ -1,11 +1,8 @@
 //! Black-box tests of the tweet statistics.
 
+mod core;
 mod defects;
-mod forms;
 mod notation;
 mod references;
-mod remedies;
-mod renaming;
-mod rig;
 mod sentences;
 mod small;

@@ -7,9 +7,13 @@ use concord_stats::replay::replay_against;
 use concord_trace::{Outcome, Reference, Replayed};
 use serde_json::json;
 
-pub(crate) fn run(trace: &str) -> Replayed {
+fn run(trace: &str) -> Replayed {
     let replayed = replay_against(Cursor::new(trace), Reference::Upstream);
     replayed.expect("reading from memory does not fail")
+}
+
+pub(crate) fn verdict(trace: &str) -> String {
+    steps::verdict(run(trace))
 }
 
 pub(crate) fn trace(layout: &str, lines: &str) -> String {
@@ -24,15 +28,4 @@ pub(crate) fn conforms(steps: &str) {
 pub(crate) fn conforms_in(layout: &str, steps: &str) {
     let replayed = run(&trace(layout, steps));
     assert_eq!(replayed.outcome, Outcome::Conforms, "{steps}");
-}
-
-/// Asserts that the last line is reported as unusable because of `field`.
-pub(crate) fn unusable(lines: &str, field: Option<&str>) {
-    let trace = trace("documented", lines);
-    let expected = format!(
-        "unusable {} {}",
-        trace.lines().count(),
-        field.unwrap_or_default()
-    );
-    assert_eq!(steps::verdict(run(&trace)), expected, "{lines}");
 }

@@ -1,13 +1,39 @@
 //! One trace for each sentence of the specification that could be misread.
 
-use super::notation::{conforms, conforms_in, run, trace};
-use concord_trace::Outcome;
+use common::alterations::assert_each_altered_result_diverges;
+
+use super::notation::{conforms, conforms_in, trace, verdict};
+
+const SAMPLE: &str = include_str!("../../stats/traces/stats-sample.jsonl");
 
 #[test]
 fn the_sample_conforms() {
-    let replayed = run(include_str!("../../stats/traces/stats-sample.jsonl"));
-    assert_eq!(replayed.outcome, Outcome::Conforms);
-    assert_eq!(replayed.steps, 24);
+    assert_eq!(verdict(SAMPLE), "conforms 24");
+}
+
+#[test]
+fn each_altered_result_of_the_sample_diverges_at_its_line() {
+    let alterations = assert_each_altered_result_diverges(SAMPLE, verdict);
+    assert!(alterations > 100, "{alterations}");
+}
+
+#[test]
+fn invalid_argument_is_reported_with_its_field() {
+    assert_eq!(verdict(&trace("both", "")), "unusable 1 config.layout");
+    for (step, field) in [
+        ("d start crdt=true", "node"),
+        ("a start", "crdt"),
+        ("a retweet tweet=t author=u", "by"),
+        ("a reply root=t id=r", "parent"),
+        ("a sync source=d", "source"),
+        ("a like tweet=t user=u fault=crash", "fault"),
+        ("a put tweet=t stat=like value=1", "stat"),
+        ("b view tweet=t defer=x", "defer"),
+    ] {
+        let steps = format!("a view tweet=t defer=x -> null\n{step} -> null");
+        let expected = format!("unusable 3 args.{field}");
+        assert_eq!(verdict(&trace("documented", &steps)), expected, "{step}");
+    }
 }
 
 #[test]
@@ -244,22 +270,4 @@ fn shipped_data_keys_are_normalised_before_they_are_joined() {
         a aggregate tweet=../.. stat=likes -> 3
         "#,
     );
-}
-
-#[test]
-fn a_divergence_names_its_line() {
-    let trace = trace(
-        "documented",
-        "a start crdt=true -> null
-         a like tweet=t user=u -> 1
-         a like tweet=t user=u -> 2
-         a view tweet=t -> 7",
-    );
-    let replayed = run(&trace);
-    assert_eq!(replayed.steps, 2);
-    let Outcome::Diverges(divergence) = replayed.outcome else {
-        panic!("it conforms");
-    };
-    assert_eq!((divergence.line, divergence.op.as_str()), (4, "like"));
-    assert_eq!(divergence.actual, serde_json::json!({"returns": 1}));
 }

@@ -2,9 +2,7 @@
 
 pub(crate) mod peer;
 
-mod frames;
 mod messages;
-mod refused;
 mod transport;
 
 use bytes::Bytes;

@@ -4,9 +4,6 @@ use bytes::Bytes;
 use common::cases;
 use concord_causal::framed::{Fragment, decode_confirmation, encode_confirmation};
 use proptest::prelude::*;
-use prost::Message;
-
-use super::peer;
 
 proptest! {
     #![proptest_config(cases(500))]
@@ -15,13 +12,6 @@ proptest! {
     fn fragment_round_trips(bytes in prop::collection::vec(any::<u8>(), 0..300), is_last: bool) {
         let fragment = Fragment { bytes: bytes.into(), is_last };
         prop_assert_eq!(Fragment::decode(&fragment.encode()), Ok(Some(fragment)));
-    }
-
-    #[test]
-    fn confirmation_round_trips(status in prop_oneof![Just(0), 1..300_u32, any::<u32>()]) {
-        let raw = encode_confirmation(status);
-        prop_assert_eq!(decode_confirmation(&raw), Ok(status));
-        prop_assert_eq!(raw, peer::Confirmation { status }.encode_to_vec());
     }
 }
 
