@@ -124,7 +124,7 @@ impl<'de> Deserialize<'de> for Clock {
 }
 
 /// The maximum clock length for which a plain loop is faster than dispatching on CPU features.
-pub(crate) const FEW: usize = 16;
+const FEW: usize = 16;
 
 /// Returns whether any entry of `mine` is below its counterpart in `theirs`, and whether any is above.
 #[inline(always)]

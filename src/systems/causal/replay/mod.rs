@@ -21,7 +21,6 @@ mod reference;
 
 pub use interpreter::{held, replay, together};
 pub use reference::deliverability::Deliverability;
-pub use reference::delivery::{Found, Pending, Scan};
 pub use reference::error::{
     AckError, FlushError, ReceiveError, RecoverError, Refusal, SubmitError,
 };

@@ -72,12 +72,6 @@ impl Hash for Entry {
     }
 }
 
-impl AsRef<Message> for Entry {
-    fn as_ref(&self) -> &Message {
-        &self.message
-    }
-}
-
 /// An input to a node. Operations are serial: each starts after the outputs of the previous one are performed. A failed
 /// write or sync counts as a crash: the state is dropped and recovered from disk.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -5,7 +5,7 @@ pub mod base64;
 pub mod clock_file;
 pub(super) mod crash;
 pub(super) mod deliverability;
-pub(super) mod delivery;
+mod delivery;
 pub(super) mod error;
 pub(super) mod holdings;
 pub(super) mod local;

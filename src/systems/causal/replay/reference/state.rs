@@ -59,8 +59,8 @@ pub struct Recovered {
 pub struct State {
     pub(super) settings: Arc<Settings>,
     pub(super) disk: Disk,
-    /// An index of the receive log's entries by their missing dependency.
-    pub(super) pending: Pending<Entry>,
+    /// The records of the receive log, decoded.
+    pub(super) pending: Pending,
     /// The records of the send log, decoded.
     pub(crate) sent: VecDeque<Entry>,
     pub(crate) halt: Option<Halt>,
@@ -77,7 +77,7 @@ impl Settings {
         }
     }
 
-    pub(super) fn no_entries(&self) -> Pending<Entry> {
+    pub(super) fn no_entries(&self) -> Pending {
         Pending::new(self.scan(), self.strategies.duplicates)
     }
 }

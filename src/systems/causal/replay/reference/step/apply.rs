@@ -30,11 +30,11 @@ impl State {
             && let Some(found) = self.found()
         {
             match found {
-                Found::Duplicate { id, .. } => {
+                Found::Duplicate { id } => {
                     run.purged += 1;
                     self.remove_received(id, &mut run, outputs);
                 }
-                Found::Apply { id, item } => self.deliver(id, &item, &mut run, outputs),
+                Found::Apply { id, entry } => self.deliver(id, &entry, &mut run, outputs),
             }
             if self.halt.is_some() {
                 break;
@@ -61,7 +61,7 @@ impl State {
     }
 
     /// Returns the next entry to deliver or purge, or `None` if all wait or the node halts.
-    pub(super) fn found(&mut self) -> Option<Found<Entry>> {
+    pub(super) fn found(&mut self) -> Option<Found> {
         if faulty::may_stray(self) {
             return faulty::found(self);
         }
@@ -83,7 +83,7 @@ impl State {
             return;
         }
         let (sender, seq) = (message.sender, message.seq());
-        self.pending.delivered(sender, seq, &self.disk.record.clock);
+        self.pending.delivered(sender, seq);
         run.applied.push(Delivery {
             sender,
             seq,

@@ -79,14 +79,14 @@ impl State {
         }
         while let Some(found) = self.found() {
             match found {
-                Found::Duplicate { id, .. } => self.write(Write::Purge { id }, outputs),
-                Found::Apply { id, item } => {
+                Found::Duplicate { id } => self.write(Write::Purge { id }, outputs),
+                Found::Apply { id, entry } => {
                     if is_written {
-                        let (sender, seq) = (item.message.sender, item.message.seq());
-                        self.change(Change::Delivered(Arc::clone(&item.message)), outputs);
-                        self.pending.delivered(sender, seq, &self.disk.record.clock);
+                        let (sender, seq) = (entry.message.sender, entry.message.seq());
+                        self.change(Change::Delivered(Arc::clone(&entry.message)), outputs);
+                        self.pending.delivered(sender, seq);
                     }
-                    return self.pending.put_back(id, item);
+                    return self.pending.insert(id, entry);
                 }
             }
         }

@@ -92,7 +92,7 @@ impl State {
         let Some(record) = self.disk.receive_log.get(id) else {
             return;
         };
-        self.pending.push(id, Entry { record, message });
+        self.pending.insert(id, Entry { record, message });
     }
 
     /// Stops the node gracefully (spec 6.7).

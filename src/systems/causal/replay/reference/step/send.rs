@@ -103,7 +103,7 @@ impl State {
         let (me, seq) = (message.sender, message.seq());
         self.deliver_own(message, outputs);
         outputs.push(Output::Sync);
-        self.pending.delivered(me, seq, &self.disk.record.clock);
+        self.pending.delivered(me, seq);
     }
 
     /// Applies a local message to the OR-sets and the clock in the state record, without syncing.

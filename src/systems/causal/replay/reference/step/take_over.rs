@@ -166,15 +166,15 @@ impl State {
         let mut seen = BTreeSet::new();
         for (id, entry) in entries.enumerate() {
             if seen.insert((entry.message.sender, entry.message.seq())) {
-                pending.push(id as u64, entry.clone());
+                pending.insert(id as u64, entry.clone());
             }
         }
         while let Some(found) = pending.next(&record.clock) {
-            if let Found::Apply { item, .. } = found {
-                let message = item.message;
+            if let Found::Apply { entry, .. } = found {
+                let message = entry.message;
                 let change = Change::Delivered(Arc::clone(&message));
                 record.change(&change, &self.settings.strategies);
-                pending.delivered(message.sender, message.seq(), &record.clock);
+                pending.delivered(message.sender, message.seq());
             }
         }
         pending.iter().map(|(_, entry)| entry.clone()).collect()

@@ -1,13 +1,14 @@
-//! Seeded bugs: scans that stop early, and misordered delivery writes (D5, D6, D16, D18).
+//! Seeded bugs: scans that keep duplicates or stop early, and misordered delivery writes (D1, D5, D6, D16, D18).
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::super::wire::Admitted;
+use crate::Clock;
 use crate::replay::reference::delivery::{Found, Scan};
 use crate::replay::reference::state::{Halt, State};
 use crate::replay::strategy::{Malformed, Overflow, WaitingEntry};
-use crate::replay::{Change, Entry, Message, Output, Profile};
+use crate::replay::{Change, Deliverability, Message, Output, Profile};
 
 /// The records at which a defective scan of the receive log crashes or hangs, and the scan's position. Derived from the
 /// log.
@@ -21,6 +22,20 @@ pub(crate) struct Obstacles {
     position: Option<u64>,
 }
 
+/// Classifies an already delivered message as upstream does: it is a duplicate only if it is its sender's latest one
+/// and all its dependencies are delivered (D1).
+pub(crate) fn classify_duplicate(message: &Message, clock: &Clock) -> Deliverability {
+    let (sender, seq) = (message.sender, message.seq());
+    if seq < clock.get(sender) {
+        // It waits for its own delivery, which is past, so it stays in the log forever.
+        return Deliverability::Wait { node: sender, seq };
+    }
+    match clock.missing_dependency(sender, &message.stamp) {
+        Some((node, seq)) => Deliverability::Wait { node, seq },
+        None => Deliverability::Duplicate,
+    }
+}
+
 /// Returns whether a seeded bug may make the scan deviate from the correct one.
 pub(in super::super) fn may_stray(state: &State) -> bool {
     let strategies = &state.settings.strategies;
@@ -31,12 +46,12 @@ pub(in super::super) fn may_stray(state: &State) -> bool {
 }
 
 /// Returns the next entry to deliver or purge, or `None` if all wait or the node halts.
-pub(in super::super) fn found(state: &mut State) -> Option<Found<Entry>> {
+pub(in super::super) fn found(state: &mut State) -> Option<Found> {
     if let Some(found) = wrapped(state) {
         return Some(found);
     }
     let forever = state.settings.strategies.waiting_entry == WaitingEntry::LookedAtForever;
-    let spins = forever && state.pending.blocked(&state.disk.record.clock);
+    let spins = forever && state.pending.is_at_waiting_entry(&state.disk.record.clock);
     let next = if spins {
         None
     } else {
@@ -44,7 +59,7 @@ pub(in super::super) fn found(state: &mut State) -> Option<Found<Entry>> {
     };
     let id = next
         .as_ref()
-        .map(|(Found::Apply { id, .. } | Found::Duplicate { id, .. })| *id);
+        .map(|(Found::Apply { id, .. } | Found::Duplicate { id })| *id);
     if let Some(obstacle) = obstacle(state)
         && passes(state, obstacle, id)
     {
@@ -78,7 +93,7 @@ fn passes(state: &State, obstacle: u64, found: Option<u64>) -> bool {
 }
 
 /// Finds a message whose sequence number wrapped to 0, which receivers treat as the next one (D18).
-fn wrapped(state: &mut State) -> Option<Found<Entry>> {
+fn wrapped(state: &mut State) -> Option<Found> {
     let settings = &state.settings;
     if settings.strategies.overflow == Overflow::Refused {
         return None;
@@ -90,21 +105,18 @@ fn wrapped(state: &mut State) -> Option<Found<Entry>> {
             && clock.get(message.sender) == settings.profile.largest()
             && settings.group.nodes().all(reached)
     };
-    let (id, _) = state
+    let (id, entry) = state
         .pending
         .iter()
         .find(|(_, entry)| is_next(&entry.message))?;
-    let mut item = None;
-    let mut pending = settings.no_entries();
-    for (other, entry) in state.pending.iter() {
-        if other == id {
-            item = Some(entry.clone());
-        } else {
-            pending.push(other, entry.clone());
-        }
+    let entry = entry.clone();
+    // The scan starts over on the remaining entries.
+    let mut rest = settings.no_entries();
+    for (other, waiting) in state.pending.iter().filter(|(other, _)| *other != id) {
+        rest.insert(other, waiting.clone());
     }
-    state.pending = pending;
-    Some(Found::Apply { id, item: item? })
+    state.pending = rest;
+    Some(Found::Apply { id, entry })
 }
 
 /// Crashes the node and returns true if the strategy makes opaque payloads fatal (D6).

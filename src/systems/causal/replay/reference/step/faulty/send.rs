@@ -29,9 +29,7 @@ fn commit_clock_first(state: &mut State, draft: Draft, outputs: &mut Vec<Output>
     state.log_own(draft, outputs);
     state.change(Change::Effect(message), outputs);
     outputs.push(Output::Sync);
-    state
-        .pending
-        .delivered(node, value, &state.disk.record.clock);
+    state.pending.delivered(node, value);
 }
 
 /// Returns an empty transfer for `peer` if a peer before it in the group has unconfirmed messages (defect D12). Returns
