@@ -1,5 +1,5 @@
 // @ts-check
-// Renders the final section of `reports/libraries.md`.
+// Renders `reports/yjs.md`.
 'use strict';
 
 const { SIMULATED_FINDINGS } = require('./rows');
@@ -30,18 +30,8 @@ const { SIMULATED_FINDINGS } = require('./rows');
  * @property {{finding: Finding, walks: number, counterexample: Counterexample}[]} found
  */
 
-// `../src/main.rs` keeps everything from this heading on.
-const HEADING = '\n## yjs\n';
 const DIRECTORY = '../tools/libraries/yjs';
 const FURTHER_STEPS = { losses: 'loss', crashes: 'crash', requests: 'request', reloads: 'reload', duplicates: 'duplicate' };
-
-/**
- * @param {string} report
- * @param {string} section
- */
-function replaceSection(report, section) {
-  return report.split(HEADING)[0] + HEADING + section;
-}
 
 /** @param {Checked} checked */
 function renderRow({ row, version, model, bounds, counterexample }) {
@@ -129,23 +119,24 @@ function renderSearchFinding({ row: { finding }, counterexample }, confirmed) {
 function renderSimulatedFinding(finding, simulated, confirmed) {
   const groups = simulated.flatMap(({ found }) => found).filter((group) => group.finding === finding);
   const [shortest] = groups.map(({ counterexample }) => counterexample).sort((a, b) => a.steps.length - b.steps.length);
-  return `\n### Finding ${label(finding)}\n\n**yjs: ${finding.title}.**\n${renderEvidence(finding, shortest, confirmed)}`;
+  return `\n## Finding ${label(finding)}\n\n**yjs: ${finding.title}.**\n${renderEvidence(finding, shortest, confirmed)}`;
 }
 
 /** @type {(checked: Checked[], simulated: Simulated[], confirmed: Confirmed[]) => string} */
 function render(checked, simulated, confirmed) {
-  return `
+  return `# yjs
+
 [\`concord check --node\`](../docs/use/code/any-language.md) and \`concord simulate --node\` checked yjs through a
 [node in JavaScript](${DIRECTORY}/node.js). Release ${simulated[0].version} passes the small exhaustive searches, but simulations find:
 
 ${SIMULATED_FINDINGS.map((finding) => `- ${link(finding)}: ${finding.title}`).join('\n')}
 
-Each finding is confirmed by a program that uses only yjs. This section is generated:
+Each finding is confirmed by a program that uses only yjs. This page is generated:
 
     npm ci --ignore-scripts --prefix tools/libraries/yjs
     node tools/libraries/yjs/survey.js target/release/concord
 
-### Exhaustive searches of yjs
+## Exhaustive searches of yjs
 
 The two old releases show that the check finds a known bug and accepts its fix.
 
@@ -155,13 +146,13 @@ come from the document, or from a log of merged updates. A crash or reload saves
 \`node/cluster\` checks that replicas eventually agree. Its timers fire only while no message is in flight, and the rows with only a
 loss make three fixed inserts. Other rows try every valid edit, on two keys for maps. \`node/crdt\` checks that replicas with the same
 updates agree, and that they meet the specification \`list\` or \`map\`. "Holds" covers every execution within the bounds, without
-random walks. The bounds are smaller than those of \`yrs\`, whose [finding 1](#finding-1) needs 4 operations.
+random walks. The bounds are smaller than those of \`yrs\`, whose [finding 1](libraries.md#findings) needs 4 operations.
 
 | library | type | sync | model and scenario | network | replicas × operations | further steps | verdict |
 |---|---|---|---|---|---|---|---|
 ${checked.map(renderRow).join('\n')}
 ${checked.map((result) => renderSearchFinding(result, confirmed)).join('')}
-### Simulations of yjs
+## Simulations of yjs
 
 Each row runs \`concord simulate --keep-going\` with the default seed. Walks prove nothing, and a row can miss a rare finding of another
 row. All divergences of a row count as the finding that is known for its type and network.
@@ -180,4 +171,4 @@ ${simulated.map(renderSimulation).join('\n')}
 ${SIMULATED_FINDINGS.map((finding) => renderSimulatedFinding(finding, simulated, confirmed)).join('')}`;
 }
 
-module.exports = { render, replaceSection };
+module.exports = { render };

@@ -74,7 +74,7 @@ const PENDING_UPDATE = {
   title: 'updates stay pending after their predecessors have arrived',
   description:
     'A replica that receives all updates out of order does not show all of them. The last update to arrive depends on a pending\n' +
-    'one, which yjs does not retry. `yrs` has the same symptom in [finding 1](#finding-1).',
+    'one, which yjs does not retry. `yrs` has the same symptom in [finding 1](libraries.md#findings).',
   contract: ANY_ORDER,
   effect: 'heals',
   program: plain.pendingText,

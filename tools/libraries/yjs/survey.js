@@ -1,5 +1,5 @@
 // @ts-check
-// Checks yjs, writes the final section of `reports/libraries.md`, and checks that report's table of findings.
+// Checks yjs, and writes `reports/yjs.md`.
 'use strict';
 
 const { spawnSync } = require('node:child_process');
@@ -7,9 +7,8 @@ const fs = require('node:fs');
 const os = require('node:os');
 const path = require('node:path');
 
-const { render, replaceSection } = require('./markdown');
+const { render } = require('./markdown');
 const { ROWS, SIMULATIONS, SIMULATED_FINDINGS } = require('./rows');
-const { REPORT, checkSummary } = require('./summary');
 
 /**
  * @typedef {import('./rows').Row} Row
@@ -22,9 +21,11 @@ const { REPORT, checkSummary } = require('./summary');
  * @typedef {{model: string, bounds: import('./markdown').Bounds, properties: Property[]}} Run
  */
 
+const REPORT = path.join(__dirname, '../../../reports/yjs.md');
+
 const USAGE = `usage: node survey.js PATH_OF_CONCORD [--check] [--quick]
   --check  compare the report instead of writing it
-  --quick  run only the old releases, the plain programs and one short simulation, and check only the report's table of findings`;
+  --quick  run only the old releases, the plain programs and one short simulation, and leave the report alone`;
 
 /** @param {string} release */
 const versionOf = (release) => require(`${release}/package.json`).version;
@@ -152,16 +153,13 @@ function main([binary, ...flags]) {
   const simulated = SIMULATIONS.filter(({ isQuick }) => !quick || isQuick).map((simulation) => simulate(concord, simulation, !quick));
   requireFindings(simulated);
   if (quick) return;
-  const old = fs.readFileSync(REPORT, 'utf8');
-  const report = replaceSection(old, render(checked, simulated, confirmed));
+  const report = render(checked, simulated, confirmed);
   if (!flags.includes('--check')) fs.writeFileSync(REPORT, report);
-  else if (report !== old) throw new Error(`${REPORT} is out of date; run the survey without --check`);
+  else if (report !== fs.readFileSync(REPORT, 'utf8')) throw new Error(`${REPORT} is out of date; run the survey without --check`);
 }
 
 try {
   main(process.argv.slice(2));
-  // This comes last, so that a stale table does not discard the results of a long run.
-  checkSummary();
 } catch (error) {
   console.error(`error: ${error instanceof Error ? error.message : error}`);
   process.exitCode = 1;

@@ -1,0 +1,20 @@
+//! Under causal delivery, a map of registers keeps a value whose key was removed concurrently with another write.
+
+use crdts::CmRDT;
+use crdts_findings::registers::{Registers, read, remove_key, write};
+
+fn main() {
+    let [mut a, mut b] = <[Registers; 2]>::default();
+    let a1 = write(&mut a, 0, "x", 'a');
+    let a2 = write(&mut a, 0, "y", 'b');
+    b.apply(a1);
+    let b1 = write(&mut b, 1, "y", 'i');
+    let b2 = remove_key(&mut b, "y");
+    a.apply(b1);
+    a.apply(b2);
+    b.apply(a2);
+
+    assert_eq!(read(&a, "y"), ['b', 'i']);
+    assert_eq!(read(&b, "y"), ['b']);
+    println!("reproduced: one replica still shows a value that the remove had seen");
+}
