@@ -5,12 +5,10 @@ use std::hint::black_box;
 use concord_catalog::durable::{Changes, SavePlan, changes_since};
 use concord_catalog::store::Memory;
 use concord_catalog::{Level, Route, Settings};
-use criterion::{BatchSize, Bencher, BenchmarkId, Throughput};
+use criterion::{BatchSize, BenchmarkId, Throughput};
 
-use super::CpuTime;
+use super::Criterion;
 use super::tables::routes;
-
-type Criterion = super::Criterion;
 
 const SETTINGS: Settings = Settings::strict(Level::Two);
 
@@ -38,30 +36,24 @@ fn changed(table: &[Route], group: u64) -> Vec<Route> {
     table
 }
 
-/// Times a save that changes one route of this table, from the first read to the last write.
-pub(super) fn save_one(table: &[Route]) -> impl FnMut(&mut Bencher<'_, CpuTime>) {
-    let store = seeded(table);
-    let input = move || (store.clone(), changed(table, 7));
-    move |b| {
-        b.iter_batched(
-            &input,
-            |(mut store, table)| {
-                save(&mut store, 1, table);
-                store
-            },
-            BatchSize::LargeInput,
-        );
-    }
-}
-
-/// Times a save that changes one route of a large table.
+/// Times a save that changes one route, from the first read to the last write.
 pub(super) fn saved(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("catalog/save");
     for count in [100, 10_000] {
-        let table = routes::<[u8; 28]>(count);
+        let table = routes(count);
         group.throughput(Throughput::Elements(count as u64));
         let id = BenchmarkId::new("one route changed", count);
-        group.bench_function(id, save_one(&table));
+        let store = seeded(&table);
+        group.bench_function(id, |b| {
+            b.iter_batched(
+                || (store.clone(), changed(&table, 7)),
+                |(mut store, table)| {
+                    save(&mut store, 1, table);
+                    store
+                },
+                BatchSize::LargeInput,
+            );
+        });
     }
     group.finish();
 }
@@ -71,7 +63,7 @@ pub(super) fn synced(criterion: &mut Criterion) {
     const VERSIONS: u64 = 128;
     let mut group = criterion.benchmark_group("catalog/changes");
     for count in [100, 10_000] {
-        let table = routes::<[u8; 28]>(count);
+        let table = routes(count);
         let mut store = seeded(&table);
         (1..VERSIONS).for_each(|version| save(&mut store, version, changed(&table, version)));
         for behind in [1, VERSIONS - 1] {

@@ -12,14 +12,12 @@ use std::ops::Deref;
 
 use concord_causal::Clock;
 use concord_causal::replica::PlainMessage;
-use concord_goals::Bound::AtLeast;
 use criterion::{BenchmarkId, Throughput, criterion_group};
 use histories::Arrivals;
 use mimalloc::MiMalloc;
-use support::Goals;
 use support::cpu::CpuTime;
 use support::groups::SIZES;
-use support::rounds::Rounds;
+use support::survey::{self, CONCORD, Survey};
 use textbook::{LIST, List, Message, QUEUES, Queues};
 
 /// The allocator of the command.
@@ -28,8 +26,6 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 type Criterion = criterion::Criterion<CpuTime>;
 
-const CONCORD: &str = "concord";
-const FASTER: &str = "the faster of two textbook buffers";
 const MESSAGES: usize = 1_000;
 
 /// Receives the messages one at a time, and returns the number of delivered messages.
@@ -95,19 +91,13 @@ fn histories() -> Vec<(String, Arrivals)> {
     histories
 }
 
-fn goals(goals: &mut Goals) {
+fn compare_with_baselines(survey: &mut Survey) {
     for (name, arrivals) in &histories() {
-        let mut rounds = Rounds::few();
-        for (side, deliver) in SIDES {
-            rounds.add(side, move || deliver(black_box(arrivals)));
-        }
-        let mut group = rounds.measure();
-        let is_list_faster = group[LIST].median < group[QUEUES].median;
-        // The runs of a goal are combined by name, and may differ in their faster baseline.
-        let faster = group.remove(if is_list_faster { LIST } else { QUEUES });
-        group.extend(faster.map(|measured| (FASTER, measured)));
-        let what = format!("delivery of 1,000 messages, {name}, `Replica::apply`");
-        goals.record("V1", &what, AtLeast(0.7), [CONCORD, FASTER], &group);
+        survey.row(&format!("ratio of 1,000 deliveries, {name}"), |rounds| {
+            for (side, deliver) in SIDES {
+                rounds.add(side, move || deliver(black_box(arrivals)));
+            }
+        });
     }
 }
 
@@ -115,10 +105,7 @@ fn deliveries(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("causal/delivery");
     group.throughput(Throughput::Elements(MESSAGES as u64));
     for (name, arrivals) in &histories() {
-        for (side, deliver) in SIDES {
-            let id = BenchmarkId::new(side, name);
-            group.bench_function(id, |b| b.iter(|| deliver(black_box(arrivals))));
-        }
+        group.bench_function(name, |b| b.iter(|| deliver(black_box(arrivals))));
     }
     group.finish();
 }
@@ -144,6 +131,6 @@ criterion_group! {
 }
 
 fn main() {
-    support::measure("causal", goals);
     support::groups::run(benches);
+    survey::run("causal", compare_with_baselines);
 }

@@ -17,7 +17,7 @@ use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use support::rounds::{Rounds, timed};
-use support::survey::{self, CONCORD, FLOOR, Survey};
+use support::survey::{self, CONCORD, Survey};
 use textbook::{LIST, List, Message, QUEUES, Queues};
 
 const MESSAGES: usize = 2_000;
@@ -172,7 +172,7 @@ fn deliveries(survey: &mut Survey, members: usize) {
         (DUPLICATES, &random, 1),
     ] {
         let name = format!("receive 2,000, {input}, {members} members");
-        survey.row_measured(&name, 0.7, || {
+        survey.row_measured(&name, || {
             let arrivals = shuffled(sent, window);
             assert_eq!(Sides::after(members, &arrivals).0.waiting().count(), 0);
             let mut sides = Sides::after(members, if input == DUPLICATES { sent } else { &[] });
@@ -184,7 +184,7 @@ fn deliveries(survey: &mut Survey, members: usize) {
             rounds.measure()
         });
     }
-    survey.row(&format!("send, {members} members"), 0.5, |rounds| {
+    survey.row(&format!("send, {members} members"), |rounds| {
         let Sides(mut buffer, _, List { mut clock, .. }) = Sides::after(members, &random);
         rounds.add(CONCORD, move || buffer.send(black_box(7)));
         rounds.add(LIST, move || {
@@ -239,21 +239,21 @@ fn values(survey: &mut Survey, members: usize) {
     let blocked = Sides::after(members, &arrivals);
     let (stamped, message) = &sent[MESSAGES - 1];
 
-    survey.row(&format!("new, {members} members"), FLOOR, |rounds| {
+    survey.row(&format!("new, {members} members"), |rounds| {
         rounds.add(CONCORD, || Buffer::new(Node(0), black_box(members), 1));
         rounds.add(LIST, || <List>::new(black_box(members)));
     });
     for operation in TRAITS {
         for (input, sides) in [("idle buffer", &idle), ("900 waiting", &blocked)] {
             let name = format!("{operation}, {input}, {members} members");
-            survey.row(&name, FLOOR, |rounds| {
+            survey.row(&name, |rounds| {
                 add_trait::<SavedBuffer<usize>>(rounds, CONCORD, operation, &sides.0);
                 add_trait::<Queues>(rounds, QUEUES, operation, &sides.1);
                 add_trait::<List>(rounds, LIST, operation, &sides.2);
             });
         }
         let name = format!("{operation}, message, {members} members");
-        survey.row(&name, FLOOR, |rounds| {
+        survey.row(&name, |rounds| {
             add_trait::<Stamped<usize>>(rounds, CONCORD, operation, stamped);
             add_trait::<Message>(rounds, LIST, operation, message);
         });
@@ -261,7 +261,7 @@ fn values(survey: &mut Survey, members: usize) {
 
     let Sides(buffer, queues, list) = &blocked;
     let name = |operation| format!("{operation}, 900 waiting, {members} members");
-    survey.row(&name("gaps"), FLOOR, |rounds| {
+    survey.row(&name("gaps"), |rounds| {
         let ours = buffer.gaps(&[]).into_iter();
         assert!(
             ours.map(|gap| (gap.member.index(), gap.seqs))
@@ -270,7 +270,7 @@ fn values(survey: &mut Survey, members: usize) {
         rounds.add(CONCORD, || black_box(buffer).gaps(&[]));
         rounds.add(QUEUES, || gaps(black_box(queues)));
     });
-    survey.row(&name("missing"), FLOOR, |rounds| {
+    survey.row(&name("missing"), |rounds| {
         rounds.add(CONCORD, || buffer.missing(black_box(stamped)));
         rounds.add(LIST, || {
             let entries = black_box(message).clock.iter().zip(&list.clock).enumerate();
@@ -278,7 +278,7 @@ fn values(survey: &mut Survey, members: usize) {
             Vec::from_iter(lacking.map(|(member, (seq, _))| (member, *seq)))
         });
     });
-    survey.row(&name("waiting"), FLOOR, |rounds| {
+    survey.row(&name("waiting"), |rounds| {
         // The list is no baseline, because it is not sorted.
         let ours = || {
             black_box(buffer)
@@ -294,7 +294,7 @@ fn values(survey: &mut Survey, members: usize) {
         rounds.add(CONCORD, ours);
         rounds.add(QUEUES, theirs);
     });
-    survey.row(&name("retain_waiting"), FLOOR, |rounds| {
+    survey.row(&name("retain_waiting"), |rounds| {
         let ours = |it: &mut Buffer| it.retain_waiting(|message| message.payload() % 2 == 0);
         let theirs = |it: &mut List| it.waiting.retain(|message| message.payload % 2 == 0);
         add_owned(rounds, CONCORD, || buffer.clone(), ours);
@@ -330,12 +330,12 @@ fn raise(ours: &mut [u64], theirs: &[u64]) {
 fn clocks(survey: &mut Survey) {
     let arrays = [0, 1].map(|start| Vec::from_iter(start..start + 100));
     let clocks = arrays.clone().map(Clock::from_entries);
-    survey.row("Clock::merge, 100 members", FLOOR, |rounds| {
+    survey.row("Clock::merge, 100 members", |rounds| {
         let ([mut clock, other], [mut array, theirs]) = (clocks.clone(), arrays.clone());
         rounds.add(CONCORD, move || black_box(&mut clock).merge(&other));
         rounds.add(ARRAY, move || raise(black_box(&mut array), &theirs));
     });
-    survey.row("Clock::le, 100 members", FLOOR, |rounds| {
+    survey.row("Clock::le, 100 members", |rounds| {
         rounds.add(CONCORD, || assert!(*black_box(&clocks[0]) <= clocks[1]));
         rounds.add(ARRAY, || {
             let mut entries = black_box(&arrays[0]).iter().zip(&arrays[1]);
@@ -345,7 +345,7 @@ fn clocks(survey: &mut Survey) {
 }
 
 fn main() {
-    survey::run("causal_operations", "V3", |survey| {
+    survey::run("causal_operations", |survey| {
         for members in [3, 10, 30, 100] {
             deliveries(survey, members);
         }

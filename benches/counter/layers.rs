@@ -1,10 +1,8 @@
 //! The layers of the counter, each beside its fair peer and the limit.
 
 use concord_counter::shell::Live;
-use concord_goals::Bound::AtLeast;
-use concord_goals::{Spread, median};
 use criterion::{BenchmarkId, Throughput};
-use support::{Goals, Group, RUNS};
+use support::{RUNS, Spread, Times, median};
 
 use super::Criterion;
 use super::baselines::{BareMap, CounterMap, Locked, TrackedMap};
@@ -27,10 +25,10 @@ const fn side(name: &'static str, open: fn(usize) -> Box<dyn Timed>) -> Side {
     Side { name, open }
 }
 
-const WRITER: Side = side("`ThreadWriter`", |size| {
+const WRITER: Side = side("ThreadWriter", |size| {
     Box::new(Workload::new(Shared::new(Live::new()), size))
 });
-const NODE: Side = side("a node's `Process`", |size| {
+const NODE: Side = side("a node's Process", |size| {
     Box::new(Workload::new(Node::new("a"), size))
 });
 
@@ -135,8 +133,8 @@ struct Line {
 }
 
 impl Ratios {
-    /// Compares each case with its peers once. Records the ratios in `goals`, if there are any.
-    pub(crate) fn measure(&mut self, cases: &[Case], mut goals: Option<&mut Goals>) {
+    /// Compares each case with its peers once.
+    pub(crate) fn measure(&mut self, cases: &[Case]) {
         let mut opened: Vec<(&'static str, Box<dyn Timed>)> = Vec::new();
         for (index, &(row, size)) in cases.iter().enumerate() {
             // The rows of one layer share their counters.
@@ -158,33 +156,20 @@ impl Ratios {
             let workloads = workloads.map(|(name, workload)| (*name, &mut **workload as _));
             let measured = compare(row.operation, LONG_SAMPLE, workloads);
             let what = format!("{}, {size} keys, {}", name(row.operation), row.ours.name);
-            self.add(what, names, &measured, goals.as_deref_mut());
+            self.add(what, names, &measured);
             if row.ours.name == WRITER.name {
                 let names = [WRITER.name, LOCKED_MAP.name, LIMIT.name];
                 let measured = shared::two_threads(size, names);
                 let [ours, peer, limit] = names.map(Some);
                 let what = format!("increment on two threads, {size} keys, {}", WRITER.name);
-                self.add(
-                    what,
-                    [ours, peer, None, limit],
-                    &measured,
-                    goals.as_deref_mut(),
-                );
+                self.add(what, [ours, peer, None, limit], &measured);
             }
         }
     }
 
-    fn add(
-        &mut self,
-        what: String,
-        names: [Option<&str>; 4],
-        measured: &Group,
-        goals: Option<&mut Goals>,
-    ) {
-        if let ([Some(ours), Some(peer), ..], Some(goals)) = (names, goals) {
-            goals.record("C22", &what, AtLeast(1.0), [ours, peer], measured);
-        }
-        let [ours, others @ ..] = names.map(|name| measured[name?].median);
+    /// Records one run of the work `what`. The `names` are those of concord, the peer, the untracked peer and the limit.
+    fn add(&mut self, what: String, names: [Option<&str>; 4], times: &Times) {
+        let [ours, others @ ..] = names.map(|name| times.get(name?).copied());
         let [peer, untracked, limit] = others.map(|other| Some(other? / ours?));
         let run = [ours, peer, untracked, limit];
         match self.0.iter_mut().find(|line| line.what == what) {
@@ -219,7 +204,6 @@ impl Ratios {
                 Spread::of(column(index))
                     .map_or_else(|| "-".to_owned(), |spread| spread.to_string())
             });
-            let what = what.replace('`', "");
             println!("{what:52}{time:>7}{peer:>24}{untracked:>21}{limit:>21}");
         }
     }

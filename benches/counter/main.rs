@@ -9,8 +9,6 @@ mod shared;
 mod steps;
 mod workload;
 
-use std::cell::RefCell;
-
 use layers::Ratios;
 use mimalloc::MiMalloc;
 use support::cpu::CpuTime;
@@ -29,16 +27,17 @@ fn main() {
         steps::time(&mut criterion);
         growth::grown(&mut criterion);
     });
-    let ratios = RefCell::new(Ratios::default());
-    if support::measures_goals() {
-        support::measure("counter", |goals| {
-            ratios.borrow_mut().measure(&layers::all(), Some(goals));
-        });
-    } else if support::is_bench() && !support::is_profiled() {
-        // A ratio depends on where the counters lie in memory, so each run builds them anew.
-        for _ in 0..support::RUNS {
-            ratios.borrow_mut().measure(&selected, None);
-        }
+    if !support::is_bench() || support::is_profiled() {
+        return;
     }
-    ratios.borrow().print();
+    // No benchmark of criterion matches this filter, which stands for the whole table of ratios.
+    if support::arguments() == ["goals"] {
+        selected = layers::all();
+    }
+    let mut ratios = Ratios::default();
+    // A ratio depends on where the counters lie in memory, so each run builds them anew.
+    for _ in 0..support::RUNS {
+        ratios.measure(&selected);
+    }
+    ratios.print();
 }

@@ -5,8 +5,8 @@ use std::sync::Mutex;
 
 use concord_counter::DataKey;
 use concord_counter::shell::{Live, ThreadWriter};
-use support::Group;
-use support::pairs::{Pairs, TOGETHER, Threads};
+use support::Times;
+use support::pairs::{Pairs, TOGETHER};
 
 use super::baselines::{BareMap, CounterMap, NO_PANIC};
 use super::workload::{BATCH, Counters, Workload, keys};
@@ -39,7 +39,7 @@ impl Counters for Shared {
 }
 
 /// Times two threads that increment the same keys: through their writers, in one locked map, and in a bare map each.
-pub(crate) fn two_threads(size: usize, [ours, peer, limit]: [&'static str; 3]) -> Group {
+pub(crate) fn two_threads(size: usize, [ours, peer, limit]: [&'static str; 3]) -> Times {
     let keys = keys(size);
     let live = Live::new();
     let writers = [(); 2].map(|()| Workload::new(Shared::new(live.clone()), size).counters);
@@ -68,7 +68,7 @@ fn add<'a, T: Send + 'a>(
     increment: impl Fn(&mut T, &str) + Sync + 'a,
 ) {
     let threads = states.map(|state| Box::new(Mutex::new((state, keys.iter().cycle()))));
-    pairs.add(name, Threads::Two, 2 * PER_THREAD as u64, move |thread| {
+    pairs.add(name, 2 * PER_THREAD as u64, move |thread| {
         let mut guard = threads[thread].lock().expect(NO_PANIC);
         let mut keys = guard.1.clone();
         for key in keys.by_ref().take(PER_THREAD) {

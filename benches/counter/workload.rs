@@ -3,7 +3,7 @@
 use std::hint::black_box;
 use std::time::Duration;
 
-use support::Group;
+use support::Times;
 use support::rounds::{Rounds, timed};
 
 /// The numbers of keys.
@@ -134,16 +134,14 @@ pub(crate) fn compare<'a>(
     operation: Operation,
     batches: u64,
     workloads: impl IntoIterator<Item = (&'static str, &'a mut dyn Timed)>,
-) -> Group {
+) -> Times {
     let mut rounds = Rounds::few();
     for (name, workload) in workloads {
         rounds.add_timed(name, move |calls| workload.time(operation, calls * batches));
     }
-    let mut group = rounds.measure();
-    for measured in group.values_mut() {
-        measured.median = measured
-            .median
-            .map(|median| median / batches as f64 / BATCH as f64);
+    let mut times = rounds.measure();
+    for time in times.values_mut() {
+        *time /= batches as f64 * BATCH as f64;
     }
-    group
+    times
 }

@@ -15,9 +15,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use range_set_blaze::{RangeSetBlaze, SortedDisjoint as _};
 use roaring::RoaringTreemap;
+use support::Times;
 use support::rounds::timed;
-use support::survey::{self, CONCORD, FLOOR, Survey};
-use support::{Group, Measured};
+use support::survey::{self, CONCORD, Survey};
 
 type Range = RangeInclusive<u64>;
 type RangeMap = rangemap::RangeInclusiveSet<u64>;
@@ -240,8 +240,8 @@ fn complement(ranges: impl Iterator<Item = Range>) -> impl Iterator<Item = Range
 
 /// Records a row, after it has compared the results of its sides.
 macro_rules! row {
-    ($survey:ident, $name:literal, $input:ident, $goal:expr; $($side:ident => $work:expr,)+) => {
-        $survey.row(&format!("{}, {}", $name, $input), $goal, |rounds| {
+    ($survey:ident, $name:literal, $input:ident; $($side:ident => $work:expr,)+) => {
+        $survey.row(&format!("{}, {}", $name, $input), |rounds| {
             let checksums = [$($work.checksum()),+];
             assert!(checksums.iter().all(|sum| *sum == checksums[0]), "{}, {}: {checksums:?}", $name, $input);
             $(rounds.add($side, || $work);)+
@@ -249,7 +249,7 @@ macro_rules! row {
     };
 }
 
-/// Measures the operations that have goals of their own, and with `is_whole` all others too.
+/// Measures additions, lookups and gaps, and with `is_whole` all others too.
 fn measure(survey: &mut Survey, shape: Shape, count: u64, is_whole: bool) {
     let input = format!("{count} {shape:?}");
     let [added, others] = &[1, 2].map(|seed| shape.ranges(count, seed));
@@ -257,7 +257,7 @@ fn measure(survey: &mut Survey, shape: Shape, count: u64, is_whole: bool) {
     let a = &Sets::of(added);
     let a = || black_box(a);
 
-    row!(survey, "add", input, 1.0;
+    row!(survey, "add", input;
         CONCORD => IntervalSet::of(black_box(added)),
         RANGEMAP => RangeMap::of(black_box(added)),
         BLAZE => Blaze::of(black_box(added)),
@@ -265,7 +265,7 @@ fn measure(survey: &mut Survey, shape: Shape, count: u64, is_whole: bool) {
     );
     measure_lookups(survey, &input, || (a(), probes));
     let window = |probe: Range| *probe.start()..=probe.start() + 200;
-    row!(survey, "gaps of 200 numbers", input, 0.8;
+    row!(survey, "gaps of 200 numbers", input;
         CONCORD => ask(probes, |probe| sum(a().ours.gaps(window(probe)))),
         RANGEMAP => ask(probes, |probe| sum(a().map.gaps(&window(probe)))),
         BLAZE => ask(probes, |probe| sum(blaze_gaps(&a().blaze, window(probe)))),
@@ -286,13 +286,13 @@ fn measure_lookups<'a>(
         ask(probes, |probe| contains(black_box(sets), *probe.end()))
     }
     let a = || black_box(data().0);
-    row!(survey, "contains", input, 1.0;
+    row!(survey, "contains", input;
         CONCORD => look(data(), |a, number| a.ours.contains(number)),
         RANGEMAP => look(data(), |a, number| a.map.contains(&number)),
         BLAZE => look(data(), |a, number| a.blaze.contains(number)),
         ROARING => look(data(), |a, number| a.roaring.contains(number)),
     );
-    row!(survey, "gaps of the whole set", input, 0.8;
+    row!(survey, "gaps of the whole set", input;
         CONCORD => sum(a().ours.gaps(ALL)),
         RANGEMAP => sum(a().map.gaps(&ALL)),
         BLAZE => sum(a().blaze.ranges().complement()),
@@ -307,18 +307,18 @@ fn measure_queries(survey: &mut Survey, input: &str, a: &Sets, probes: &[Range])
         let gap = a().ours.gap_from(*probe.start());
         gap.map(|(from, to)| from..=to.unwrap_or(u64::MAX))
     };
-    row!(survey, "gap_from", input, FLOOR;
+    row!(survey, "gap_from", input;
         CONCORD => ask(probes, |probe| sum(first_gap(probe).into_iter())),
         RANGEMAP => ask(probes, |probe| sum(a().map.gaps(&onwards(probe)).take(1))),
         BLAZE => ask(probes, |probe| sum(blaze_gaps(&a().blaze, onwards(probe)).take(1))),
     );
-    row!(survey, "contains_range", input, FLOOR;
+    row!(survey, "contains_range", input;
         CONCORD => ask(probes, |probe| a().ours.contains_range(probe)),
         RANGEMAP => ask(probes, |probe| a().map.get(probe.start()).is_some_and(|it| it.end() >= probe.end())),
         BLAZE => ask(probes, |probe| a().blaze.range_at(*probe.start()).is_some_and(|it| it.end() >= probe.end())),
         ROARING => ask(probes, |probe| a().roaring.contains_range(probe)),
     );
-    row!(survey, "overlaps", input, FLOOR;
+    row!(survey, "overlaps", input;
         CONCORD => ask(probes, |probe| a().ours.overlaps(probe)),
         RANGEMAP => ask(probes, |probe| a().map.overlaps(&probe)),
         BLAZE => ask(probes, |probe| blaze_gaps(&a().blaze, probe.clone()).next() != Some(probe)),
@@ -330,7 +330,7 @@ fn measure_pairs(survey: &mut Survey, input: &str, a: &Sets, others: &[Range]) {
     let b = &Sets::of(others);
     let few = &Sets::of(&others[..3]);
     let a = || black_box(a);
-    row!(survey, "remove from a copy", input, FLOOR;
+    row!(survey, "remove from a copy", input;
         CONCORD => changed(&a().ours, others, |set, range| set.remove(range.clone())),
         RANGEMAP => changed(&a().map, others, |set, range| set.remove(range.clone())),
         ROARING => changed(&a().roaring, others, |set, range| _ = set.remove_range(range.clone())),
@@ -339,25 +339,25 @@ fn measure_pairs(survey: &mut Survey, input: &str, a: &Sets, others: &[Range]) {
         (input.to_owned(), b),
         (format!("{input} and 3 ranges"), few),
     ] {
-        row!(survey, "intersection", input, FLOOR;
+        row!(survey, "intersection", input;
             CONCORD => sum(a().ours.intersection(&b.ours)),
             RANGEMAP => sum(a().map.intersection(&b.map)),
             BLAZE => sum(a().blaze.ranges() & b.blaze.ranges()),
             ROARING => (&a().roaring & &b.roaring).checksum(),
         );
     }
-    row!(survey, "merge into a copy", input, FLOOR;
+    row!(survey, "merge into a copy", input;
         CONCORD => changed(&a().ours, &[&b.ours], |set, other| set.merge(other)),
         RANGEMAP => &a().map | &b.map,
         BLAZE => &a().blaze | &b.blaze,
         ROARING => &a().roaring | &b.roaring,
     );
-    row!(survey, "merge into 3 ranges", input, FLOOR;
+    row!(survey, "merge into 3 ranges", input;
         CONCORD => changed(&few.ours, &[&a().ours], |set, other| set.merge(other)),
         BLAZE => &few.blaze | &a().blaze,
         ROARING => &few.roaring | &a().roaring,
     );
-    survey.row(&format!("merge of 3 ranges, {input}"), FLOOR, |rounds| {
+    survey.row(&format!("merge of 3 ranges, {input}"), |rounds| {
         let (mut ours, mut blaze, mut roaring) =
             (a().ours.clone(), a().blaze.clone(), a().roaring.clone());
         rounds.add(CONCORD, move || ours.merge(black_box(&few.ours)));
@@ -369,30 +369,30 @@ fn measure_pairs(survey: &mut Survey, input: &str, a: &Sets, others: &[Range]) {
 fn measure_values(survey: &mut Survey, input: &str, a: &Sets, added: &[Range]) {
     let same = &Sets::of(&Vec::from_iter(added.iter().rev().cloned()));
     let a = || black_box(a);
-    row!(survey, "collect", input, FLOOR;
+    row!(survey, "collect", input;
         CONCORD => IntervalSet::from_iter(black_box(added).iter().cloned()),
         BLAZE => Blaze::from_iter(black_box(added)),
         ROARING => RoaringTreemap::of(black_box(added)),
     );
-    row!(survey, "iter", input, FLOOR;
+    row!(survey, "iter", input;
         CONCORD => a().ours.checksum(),
         RANGEMAP => a().map.checksum(),
         BLAZE => a().blaze.checksum(),
         ROARING => a().roaring.checksum(),
     );
-    row!(survey, "clone", input, FLOOR;
+    row!(survey, "clone", input;
         CONCORD => a().ours.clone(),
         RANGEMAP => a().map.clone(),
         BLAZE => a().blaze.clone(),
         ROARING => a().roaring.clone(),
     );
-    row!(survey, "==", input, FLOOR;
+    row!(survey, "==", input;
         CONCORD => u64::from(a().ours == same.ours),
         RANGEMAP => u64::from(a().map == same.map),
         BLAZE => u64::from(a().blaze == same.blaze),
         ROARING => u64::from(a().roaring == same.roaring),
     );
-    survey.row(&format!("hash, {input}"), FLOOR, |rounds| {
+    survey.row(&format!("hash, {input}"), |rounds| {
         let hasher = BuildHasherDefault::<DefaultHasher>::new;
         rounds.add(CONCORD, move || hasher().hash_one(&a().ours));
         rounds.add(RANGEMAP, move || hasher().hash_one(&a().map));
@@ -400,7 +400,7 @@ fn measure_values(survey: &mut Survey, input: &str, a: &Sets, added: &[Range]) {
     });
 
     const VALID: &str = "a set survives its own form";
-    survey.row(&format!("write JSON, {input}"), FLOOR, |rounds| {
+    survey.row(&format!("write JSON, {input}"), |rounds| {
         rounds.add(CONCORD, || serde_json::to_vec(&a().ours));
         rounds.add(RANGEMAP, || serde_json::to_vec(&a().map));
         rounds.add(ROARING, || serde_json::to_vec(&a().roaring));
@@ -411,13 +411,13 @@ fn measure_values(survey: &mut Survey, input: &str, a: &Sets, added: &[Range]) {
         serde_json::to_string(&a().roaring),
     ];
     let [ours, map, roaring] = &texts.map(|text| text.expect(VALID));
-    row!(survey, "read JSON", input, FLOOR;
+    row!(survey, "read JSON", input;
         CONCORD => serde_json::from_str::<IntervalSet>(ours).expect(VALID),
         RANGEMAP => serde_json::from_str::<RangeMap>(map).expect(VALID),
         ROARING => serde_json::from_str::<RoaringTreemap>(roaring).expect(VALID),
     );
     // The specification fixes the stored text, whereas roaring copies its memory.
-    survey.row(&format!("encode and decode, {input}"), FLOOR, |rounds| {
+    survey.row(&format!("encode and decode, {input}"), |rounds| {
         rounds.add(CONCORD, || {
             IntervalSet::decode(a().ours.encode().as_bytes()).expect(VALID)
         });
@@ -444,23 +444,14 @@ fn measure_million(survey: &mut Survey, shape: Shape) {
         ];
         (sets, probes(added, others), times)
     });
-    survey.row_measured(&format!("add, {input}"), 1.0, || {
-        Group::from(built.2.map(|(name, time)| {
-            let median = Some(time.as_nanos() as f64);
-            (
-                name,
-                Measured {
-                    median,
-                    samples: None,
-                },
-            )
-        }))
+    survey.row_measured(&format!("add, {input}"), || {
+        Times::from(built.2.map(|(name, time)| (name, time.as_nanos() as f64)))
     });
     measure_lookups(survey, &input, || (&built.0, &built.1));
 }
 
 fn main() {
-    survey::run("pullsync_operations", "I1", |survey| {
+    survey::run("pullsync_operations", |survey| {
         for (shape, count, is_whole) in [
             (Shape::Dense, 10, true),
             (Shape::SparseHuge, 50, false),

@@ -11,7 +11,7 @@ use concord_pullsync::{
 };
 use criterion::{BenchmarkId, Throughput};
 
-use crate::{CONCORD, Criterion};
+use crate::Criterion;
 
 const CHUNKS: usize = 1_000;
 const OVERLAYS: [Address; 2] = [Address([0; 32]), Address([1; 32])];
@@ -89,7 +89,7 @@ pub(crate) fn synced(criterion: &mut Criterion) {
     for length in [4096, 64] {
         let served = filled(length);
         assert_eq!(sync(&served), CHUNKS);
-        let id = BenchmarkId::new(CONCORD, format!("{CHUNKS} chunks of {length} bytes"));
+        let id = BenchmarkId::from_parameter(format!("{CHUNKS} chunks of {length} bytes"));
         group.bench_function(id, |b| b.iter(|| sync(&served)));
     }
     group.finish();

@@ -7,14 +7,14 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use concord_goals::{Samples, median};
 use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use rand_chacha::ChaCha8Rng;
 #[cfg(target_os = "linux")]
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
-use super::{Group, Measured, thread_time};
+use crate::rounds::timed;
+use crate::{Times, median};
 
 /// The minimum number of valid samples for a result. Sampling stops at `ENOUGH`.
 const FEWEST: usize = 9;
@@ -38,31 +38,17 @@ pub struct Pairs<'a> {
 
 struct Variant<'a> {
     name: &'static str,
-    threads: Threads,
-    /// Does the work of one thread, given its index, and returns its share of the sample's operations.
-    part: Box<dyn Fn(usize) -> u64 + Sync + 'a>,
+    /// The number of operations of both threads in a sample.
+    operations: u64,
+    /// Does the work of one thread, given its index.
+    part: Box<dyn Fn(usize) + Sync + 'a>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Threads {
-    One,
-    Two,
-}
-
-/// The samples of one implementation so far.
-#[derive(Default)]
-struct Paired {
-    /// The wall-clock nanoseconds per operation of each valid sample.
-    valid: Vec<f64>,
-    tries: usize,
-}
-
-/// The interval in which a thread did its work, the CPU time that it got, and the operations that it counted.
+/// The interval in which a thread did its work, and the CPU time that it got.
 struct Span {
     start: Instant,
     end: Instant,
     cpu: Duration,
-    operations: u64,
 }
 
 impl<'a> Pairs<'a> {
@@ -74,128 +60,90 @@ impl<'a> Pairs<'a> {
         }
     }
 
-    /// Adds an implementation in which each of `threads` threads calls `part` with its index, for `operations`
-    /// operations in total. A sample should take well under a millisecond, so that it is rarely preempted.
-    pub fn add(
-        &mut self,
-        name: &'static str,
-        threads: Threads,
-        operations: u64,
-        part: impl Fn(usize) + Sync + 'a,
-    ) {
-        self.add_counted(name, threads, move |thread| {
-            part(thread);
-            if thread == 0 { operations } else { 0 }
-        });
-    }
-
-    /// Adds an implementation whose number of operations varies. A sample has the sum of the results of `part`.
-    pub fn add_counted(
-        &mut self,
-        name: &'static str,
-        threads: Threads,
-        part: impl Fn(usize) -> u64 + Sync + 'a,
-    ) {
+    /// Adds an implementation in which each thread calls `part` with its index, for `operations` operations in total.
+    /// A sample should take well under a millisecond, so that it is rarely preempted.
+    pub fn add(&mut self, name: &'static str, operations: u64, part: impl Fn(usize) + Sync + 'a) {
         self.variants.push(Variant {
             name,
-            threads,
+            operations,
             part: Box::new(part),
         });
     }
 
-    /// Samples all implementations in shuffled order, until each has enough samples or the attempts run out.
-    pub fn measure(self) -> Group {
-        let variants = &self.variants;
-        let mut paired: Vec<Paired> = variants.iter().map(|_| Paired::default()).collect();
+    /// Measures all implementations, on two threads that are pinned to two cores. The result lacks those that got too few
+    /// valid samples.
+    pub fn measure(self) -> Times {
         let meeting = Meeting::default();
-        #[cfg(target_os = "linux")]
-        let allowed = sched_getaffinity(None).expect("a thread may know its cores");
-        let start = Instant::now();
-        let run = |at: usize, thread| {
-            let variant: &Variant<'_> = &variants[at];
-            if variant.threads == Threads::Two {
-                meeting.attend(thread);
-            }
-            Span::of(|| (variant.part)(thread))
+        let run_part = |variant: usize, thread| {
+            meeting.attend(thread);
+            Span::of(|| (self.variants[variant].part)(thread))
         };
-        let (orders, ordered) = mpsc::channel();
-        let (done, spans) = mpsc::channel();
+        let (send_variant, variants) = mpsc::channel();
+        let (send_span, spans) = mpsc::channel();
+        // Both threads are new, so that the caller is not left pinned.
         thread::scope(|scope| {
-            let run = &run;
-            #[cfg(target_os = "linux")]
-            stay(&allowed, 0);
-            scope.spawn(move || {
-                #[cfg(target_os = "linux")]
-                stay(&allowed, 1);
-                for at in ordered {
-                    done.send(run(at, 1)).expect("the first thread waits");
+            scope.spawn(|| {
+                pin_to_core(1);
+                for variant in variants {
+                    let span = run_part(variant, 1);
+                    send_span.send(span).expect("the first thread waits");
                 }
             });
-            let sample = |at: usize| {
-                if variants[at].threads == Threads::One {
-                    return vec![run(at, 0)];
-                }
-                orders.send(at).expect("the other thread waits for orders");
-                let ours = run(at, 0);
-                vec![ours, spans.recv().expect("the other thread answers")]
-            };
-            let mut order: Vec<usize> = (0..variants.len()).collect();
-            let mut random = ChaCha8Rng::seed_from_u64(1);
-            for _ in 0..MOST_ROUNDS {
-                order.shuffle(&mut random);
-                for &at in &order {
-                    if start.elapsed() < LONGEST && paired[at].valid.len() < ENOUGH {
-                        paired[at].take(&sample(at), self.together);
-                    }
+            let first = scope.spawn(|| {
+                pin_to_core(0);
+                // This closure owns the sender, so the second thread ends with it.
+                self.sample_in_turn(move |variant| {
+                    send_variant.send(variant).expect("the second thread waits");
+                    let ours = run_part(variant, 0);
+                    [ours, spans.recv().expect("the second thread answers")]
+                })
+            });
+            first.join().expect("no implementation panics")
+        })
+    }
+
+    /// Calls `sample` with the index of each implementation in shuffled order, until each has enough valid samples or the
+    /// attempts run out.
+    fn sample_in_turn(&self, sample: impl Fn(usize) -> [Span; 2]) -> Times {
+        let start = Instant::now();
+        let mut valid = vec![Vec::new(); self.variants.len()];
+        let mut order = Vec::from_iter(0..self.variants.len());
+        let mut random = ChaCha8Rng::seed_from_u64(1);
+        for _ in 0..MOST_ROUNDS {
+            order.shuffle(&mut random);
+            for &index in &order {
+                if start.elapsed() < LONGEST
+                    && valid[index].len() < ENOUGH
+                    && let Some(time) = self.wall_time(sample(index))
+                {
+                    let operations = self.variants[index].operations;
+                    valid[index].push(time.as_nanos() as f64 / operations as f64);
                 }
             }
-            drop(orders);
-            #[cfg(target_os = "linux")]
-            sched_setaffinity(None, &allowed).expect("it was allowed before");
-        });
-        let names = variants.iter().map(|variant| variant.name);
-        names
-            .zip(paired.into_iter().map(Paired::measured))
+        }
+        let sampled = self.variants.iter().zip(valid);
+        sampled
+            .filter(|(_, samples)| samples.len() >= FEWEST)
+            .filter_map(|(variant, samples)| Some((variant.name, median(samples)?)))
             .collect()
     }
-}
 
-impl Paired {
-    fn take(&mut self, spans: &[Span], together: f64) {
-        self.tries += 1;
-        let start = spans.iter().map(|span| span.start).min();
-        let end = spans.iter().map(|span| span.end).max();
-        let wall = end.expect("a span") - start.expect("a span");
-        let cpu: Duration = spans.iter().map(|span| span.cpu).sum();
-        let least = wall.mul_f64(together * spans.len() as f64);
-        if cpu >= least {
-            let operations: u64 = spans.iter().map(|span| span.operations).sum();
-            let nanoseconds = wall.as_nanos() as f64;
-            self.valid.push(nanoseconds / operations as f64);
-        }
-    }
-
-    fn measured(self) -> Measured {
-        let samples = Samples {
-            kept: self.valid.len(),
-            tries: self.tries,
-        };
-        Measured {
-            median: median(self.valid).filter(|_| samples.kept >= FEWEST),
-            samples: Some(samples),
-        }
+    /// Returns the duration of a sample, unless its threads were without a core for too much of it.
+    fn wall_time(&self, [first, second]: [Span; 2]) -> Option<Duration> {
+        let wall = first.end.max(second.end) - first.start.min(second.start);
+        let mean_cpu = (first.cpu + second.cpu) / 2;
+        (mean_cpu >= wall.mul_f64(self.together)).then_some(wall)
     }
 }
 
 impl Span {
-    fn of(work: impl FnOnce() -> u64) -> Self {
-        let (start, cpu) = (Instant::now(), thread_time());
-        let operations = work();
+    fn of(work: impl FnOnce()) -> Self {
+        let start = Instant::now();
+        let cpu = timed(work);
         Self {
-            cpu: thread_time() - cpu,
-            end: Instant::now(),
             start,
-            operations,
+            end: Instant::now(),
+            cpu,
         }
     }
 }
@@ -240,11 +188,15 @@ impl Meeting {
 /// Pins the calling thread to one of the first two allowed cores, if there are two. A busy scheduler can otherwise
 /// leave both threads on one core for a long time.
 #[cfg(target_os = "linux")]
-fn stay(allowed: &CpuSet, thread: usize) {
-    let mut cores = (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core));
-    if let (Some(core), true) = (cores.nth(thread), allowed.count() > 1) {
+fn pin_to_core(index: usize) {
+    let allowed = sched_getaffinity(None).expect("a thread may know its cores");
+    let cores = Vec::from_iter((0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core)));
+    if cores.len() > 1 {
         let mut only = CpuSet::new();
-        only.set(core);
+        only.set(cores[index]);
         sched_setaffinity(None, &only).expect("the core is allowed");
     }
 }
+
+#[cfg(not(target_os = "linux"))]
+fn pin_to_core(_: usize) {}

@@ -5,12 +5,12 @@
 use std::hint::black_box;
 use std::time::Duration;
 
-use concord_goals::median;
 use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Group, Measured, thread_time};
+use crate::cpu::CpuTime;
+use crate::{Times, median};
 
 const ROUNDS: usize = 31;
 
@@ -73,7 +73,7 @@ impl<'a> Rounds<'a> {
     }
 
     /// Samples all implementations in turn.
-    pub fn measure(mut self) -> Group {
+    pub fn measure(mut self) -> Times {
         for variant in &mut self.variants {
             while (variant.time)(variant.calls) < SAMPLE {
                 variant.calls *= 2;
@@ -84,14 +84,11 @@ impl<'a> Rounds<'a> {
             self.variants.shuffle(&mut random);
             self.variants.iter_mut().for_each(Variant::sample);
         }
-        let measured = self.variants.into_iter().map(|variant| {
-            let measured = Measured {
-                median: median(variant.samples),
-                samples: None,
-            };
-            (variant.name, measured)
+        let medians = self.variants.into_iter().map(|variant| {
+            let time = median(variant.samples).expect("each round takes a sample");
+            (variant.name, time)
         });
-        measured.collect()
+        medians.collect()
     }
 }
 
@@ -107,7 +104,7 @@ impl Variant<'_> {
 
 /// Returns this thread's CPU time for `work`.
 pub fn timed(work: impl FnOnce()) -> Duration {
-    let start = thread_time();
+    let start = CpuTime::Thread.now();
     work();
-    thread_time() - start
+    CpuTime::Thread.now() - start
 }

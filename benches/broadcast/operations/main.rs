@@ -1,19 +1,18 @@
 //! Times each operation of `Inbox` beside locked queues, `ArrayQueue`, `flume`, `async-channel` and tokio's broadcast.
 
-#[path = "../peers.rs"]
-mod peers;
+mod baselines;
 mod queues;
 mod tasks;
 mod threads;
 
 use std::hint::black_box;
 
-use peers::{
+use baselines::{
     Channel, Concord, LockFree, Locked, Message, PARKING_LOT, ParkingLot, Std, answers, message,
 };
 use queues::{Array, AsyncChannel, Flume, Queue};
 use support::rounds::{Rounds, timed};
-use support::survey::{self, CONCORD, FLOOR, Survey};
+use support::survey::{self, CONCORD, Survey};
 
 const CAPACITIES: [usize; 2] = [128, 65_536];
 
@@ -25,7 +24,7 @@ const TOKIO: &str = "tokio 1 broadcast";
 /// Returns the name of each queue, with the instance of a generic function for it.
 macro_rules! for_each_queue {
     ($function:ident as $type:ty) => {{
-        use crate::{peers::*, queues::*};
+        use crate::{baselines::*, queues::*};
         [
             (crate::CONCORD, $function::<Concord> as $type),
             (STD, $function::<Locked<Std>>),
@@ -48,7 +47,7 @@ fn main() {
     answers::<Locked<Std>>();
     answers::<Locked<ParkingLot>>();
     answers::<LockFree>();
-    survey::run("broadcast_operations", "B1", |survey| {
+    survey::run("broadcast_operations", |survey| {
         one_thread(survey);
         without_waiting(survey);
         tasks::survey(survey);
@@ -74,15 +73,11 @@ fn one_thread(survey: &mut Survey) {
     ];
     for (operation, queues) in operations {
         for capacity in CAPACITIES {
-            survey.row(
-                &format!("{operation}, capacity {capacity}"),
-                FLOOR,
-                |rounds| {
-                    for (name, add) in queues {
-                        add(rounds, name, capacity);
-                    }
-                },
-            );
+            survey.row(&format!("{operation}, capacity {capacity}"), |rounds| {
+                for (name, add) in queues {
+                    add(rounds, name, capacity);
+                }
+            });
         }
     }
 }
@@ -144,7 +139,7 @@ fn without_waiting(survey: &mut Survey) {
             assert_eq!(take().map(|taken| taken[0]), Some(1));
         });
     }
-    survey.row("receive and try_take, one message", FLOOR, |rounds| {
+    survey.row("receive and try_take, one message", |rounds| {
         add(rounds, CONCORD, &inbox, || inbox.try_next());
         add(rounds, PARKING_LOT, &locked, || locked.try_next());
         add(rounds, ARRAY, &array, || array.0.pop());
@@ -153,25 +148,25 @@ fn without_waiting(survey: &mut Survey) {
             channel.1.try_recv().ok()
         });
     });
-    survey.row("try_take, an empty queue", FLOOR, |rounds| {
+    survey.row("try_take, an empty queue", |rounds| {
         rounds.add(CONCORD, || inbox.try_next());
         rounds.add(PARKING_LOT, || locked.try_next());
         rounds.add(ARRAY, || array.0.pop());
         rounds.add(FLUME, || flume.1.try_recv().ok());
         rounds.add(ASYNC_CHANNEL, || channel.1.try_recv().ok());
     });
-    survey.row("len, an empty queue", FLOOR, |rounds| {
+    survey.row("len, an empty queue", |rounds| {
         rounds.add(CONCORD, || inbox.len());
         rounds.add(PARKING_LOT, || locked.len());
         rounds.add(ARRAY, || array.0.len());
         rounds.add(FLUME, || flume.1.len());
         rounds.add(ASYNC_CHANNEL, || channel.1.len());
     });
-    survey.row("counts, an empty queue", FLOOR, |rounds| {
+    survey.row("counts, an empty queue", |rounds| {
         rounds.add(CONCORD, || inbox.counts());
         rounds.add(PARKING_LOT, || locked.counts());
     });
-    survey.row("clone, and its drop", FLOOR, |rounds| {
+    survey.row("clone, and its drop", |rounds| {
         rounds.add(CONCORD, || inbox.0.clone());
         rounds.add(FLUME, || flume.1.clone());
         rounds.add(ASYNC_CHANNEL, || channel.1.clone());

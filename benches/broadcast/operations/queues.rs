@@ -6,7 +6,7 @@ use std::thread;
 use crossbeam_queue::ArrayQueue;
 use tokio::sync::broadcast::{self, error::TryRecvError};
 
-use crate::peers::{Channel, Message};
+use crate::baselines::{Channel, Message};
 
 /// A drop-oldest queue between threads.
 pub(crate) trait Queue: Send + Sync + 'static {

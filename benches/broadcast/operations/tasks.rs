@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 
 use support::rounds::{Rounds, timed};
-use support::survey::{CONCORD, FLOOR, Survey};
+use support::survey::{CONCORD, Survey};
 
-use crate::peers::{Concord, Message, message};
+use crate::baselines::{Concord, Message, message};
 use crate::queues::{AsyncChannel, Flume, Queue};
 use crate::{ASYNC_CHANNEL, FLUME, TOKIO};
 
@@ -38,7 +38,7 @@ impl Awaited for AsyncChannel {
 }
 
 pub(crate) fn survey(survey: &mut Survey) {
-    survey.row("receive and take, one message", FLOOR, |rounds| {
+    survey.row("receive and take, one message", |rounds| {
         ready::<Concord>(rounds, CONCORD);
         ready::<Flume>(rounds, FLUME);
         ready::<AsyncChannel>(rounds, ASYNC_CHANNEL);
@@ -53,7 +53,6 @@ pub(crate) fn survey(survey: &mut Survey) {
     for tasks in [1, 50, 2_000] {
         survey.row(
             &format!("receive and take, {tasks} waiting tasks"),
-            FLOOR,
             |rounds| {
                 woken::<Concord>(rounds, CONCORD, tasks);
                 woken::<Flume>(rounds, FLUME, tasks);
@@ -62,14 +61,13 @@ pub(crate) fn survey(survey: &mut Survey) {
         );
         survey.row(
             &format!("take that is dropped, {tasks} waiting tasks"),
-            FLOOR,
             |rounds| {
                 dropped::<Concord>(rounds, CONCORD, tasks);
                 dropped::<Flume>(rounds, FLUME, tasks);
                 dropped::<AsyncChannel>(rounds, ASYNC_CHANNEL, tasks);
             },
         );
-        survey.row(&format!("cancel, {tasks} waiting tasks"), FLOOR, |rounds| {
+        survey.row(&format!("cancel, {tasks} waiting tasks"), |rounds| {
             closed(rounds, CONCORD, tasks, |inbox: &Concord| inbox.0.cancel());
             closed(rounds, ASYNC_CHANNEL, tasks, |channel: &AsyncChannel| {
                 _ = channel.1.close()

@@ -6,19 +6,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use concord_goals::median;
 use support::rounds::timed;
-use support::survey::{FLOOR, Survey};
-use support::{Group, Measured};
+use support::survey::Survey;
+use support::{Times, median};
 
-use crate::peers::message;
+use crate::baselines::message;
 use crate::queues::Queue;
 use crate::{CAPACITIES, TOKIO, for_each_queue};
 
 /// Enough for a sample to span time slices.
 const MESSAGES: u64 = 200_000;
 const ROUNDS: usize = 5;
-const GOAL: f64 = 0.7;
 
 /// The message that ends a consumer.
 const LAST: u64 = u64::MAX;
@@ -31,7 +29,7 @@ struct Load {
 }
 
 pub(crate) fn survey(survey: &mut Survey) {
-    for (producers, consumers, goal) in [(1, 1, GOAL), (2, 1, GOAL), (4, 1, GOAL), (2, 16, FLOOR)] {
+    for (producers, consumers) in [(1, 1), (2, 1), (4, 1), (2, 16)] {
         for capacity in CAPACITIES {
             let name =
                 format!("{producers} to {consumers} threads on busy cores, capacity {capacity}");
@@ -40,7 +38,7 @@ pub(crate) fn survey(survey: &mut Survey) {
                 consumers,
                 capacity,
             };
-            survey.row_measured(&name, goal, || on_busy_cores(|| measure(load)));
+            survey.row_measured(&name, || on_busy_cores(|| measure(load)));
         }
     }
 }
@@ -66,7 +64,7 @@ fn on_busy_cores<T>(work: impl FnOnce() -> T) -> T {
     result
 }
 
-fn measure(load: Load) -> Group {
+fn measure(load: Load) -> Times {
     let queues = for_each_queue!(sample as fn(Load) -> Duration).into_iter();
     let queues = queues.filter(|(name, _)| *name != TOKIO || load.consumers == 1);
     let mut queues = Vec::from_iter(queues.map(|(name, sample)| (name, sample, Vec::new())));
@@ -75,13 +73,9 @@ fn measure(load: Load) -> Group {
             times.push(sample(load).as_nanos() as f64 / MESSAGES as f64);
         }
     }
-    let measured = |times| Measured {
-        median: median(times),
-        samples: None,
-    };
     queues
         .into_iter()
-        .map(|(name, _, times)| (name, measured(times)))
+        .map(|(name, _, times)| (name, median(times).expect("there are rounds")))
         .collect()
 }
 

@@ -13,7 +13,7 @@ use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 use rangemap::RangeMap;
 use support::rounds::Rounds;
-use support::survey::{self, CONCORD, FLOOR, Survey};
+use support::survey::{self, CONCORD, Survey};
 
 use tables::{Table, sum, validated};
 
@@ -31,7 +31,7 @@ enum Operation {
 }
 
 fn main() {
-    survey::run("catalog_operations", "R8", |survey| {
+    survey::run("catalog_operations", |survey| {
         let random = &mut ChaCha8Rng::seed_from_u64(1);
         for (shape, key) in keys::SHAPES {
             for count in [10, 1_000, 100_000] {
@@ -72,46 +72,26 @@ fn by_key(
     keys: &[Bytes],
     random: &mut ChaCha8Rng,
 ) {
-    let mut row = |name: &str, goal, operation, routes: &[Route], keys: &[Bytes]| {
-        survey.row(&format!("{name}, {input}"), goal, |rounds| {
+    let mut row = |name: &str, operation, routes: &[Route], keys: &[Bytes]| {
+        survey.row(&format!("{name}, {input}"), |rounds| {
             compare(rounds, operation, RouteTable::of(routes), keys);
         });
     };
-    row("lookup", 2.0, Operation::Lookup, routes, keys);
+    row("lookup", Operation::Lookup, routes, keys);
     let popular =
         Vec::from_iter((0..KEYS).map(|_| Bytes::copy_from_slice(&keys[keys::zipf(KEYS, random)])));
-    row(
-        "lookup of Zipf keys",
-        2.0,
-        Operation::Lookup,
-        routes,
-        &popular,
-    );
+    row("lookup of Zipf keys", Operation::Lookup, routes, &popular);
     let half = Vec::from_iter(routes.iter().step_by(2).cloned());
     let absent = Vec::from_iter(
         keys.iter()
             .filter(|key| half.lookup(key).is_none())
             .cloned(),
     );
-    row(
-        "lookup of absent keys",
-        2.0,
-        Operation::Lookup,
-        &half,
-        &absent,
-    );
-    let goal = if routes.len() < 1_000 { FLOOR } else { 0.4 };
-    row(
-        "split and merge",
-        goal,
-        Operation::SplitAndMerge,
-        routes,
-        keys,
-    );
-    row("set_group", FLOOR, Operation::SetGroup, routes, keys);
+    row("lookup of absent keys", Operation::Lookup, &half, &absent);
+    row("split and merge", Operation::SplitAndMerge, routes, keys);
+    row("set_group", Operation::SetGroup, routes, keys);
     row(
         "remove and insert",
-        FLOOR,
         Operation::RemoveAndInsert,
         routes,
         keys,
@@ -123,7 +103,6 @@ fn by_key(
     });
     row(
         "overlapping",
-        FLOOR,
         Operation::Overlapping,
         routes,
         &Vec::from_iter(ranges.flatten()),
@@ -139,7 +118,7 @@ fn after_changes(survey: &mut Survey, input: &str, starts: &[Bytes], keys: &[Byt
         }
         table
     }
-    survey.row(&format!("lookup after changes, {input}"), 2.0, |rounds| {
+    survey.row(&format!("lookup after changes, {input}"), |rounds| {
         let mut table: RouteTable = grown(starts);
         for (old, new) in starts.iter().zip(keys).take(starts.len() / 2) {
             table.merge(old).expect("a boundary");
@@ -149,8 +128,7 @@ fn after_changes(survey: &mut Survey, input: &str, starts: &[Bytes], keys: &[Byt
     });
     // A sorted `Vec` would take a minute to grow to 100,000 routes.
     if starts.len() < 1_000 {
-        let goal = if starts.len() < 10 { FLOOR } else { 0.4 };
-        survey.row(&format!("growth by splits, {input}"), goal, |rounds| {
+        survey.row(&format!("growth by splits, {input}"), |rounds| {
             fn add<'a, T: Table>(rounds: &mut Rounds<'a>, starts: &'a [Bytes]) {
                 rounds.add(T::NAME, move || grown::<T>(starts));
             }
@@ -244,7 +222,7 @@ fn whole(survey: &mut Survey, input: &str, routes: &[Route]) {
     let hasher = BuildHasherDefault::<DefaultHasher>::new();
     macro_rules! row {
         ($name:literal, $ours:expr, $theirs:expr) => {
-            survey.row(&format!("{}, {input}", $name), FLOOR, |rounds| {
+            survey.row(&format!("{}, {input}", $name), |rounds| {
                 rounds.add(CONCORD, || $ours);
                 rounds.add(VEC, || $theirs);
             })

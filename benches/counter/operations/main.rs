@@ -12,7 +12,7 @@ use concord_counter::{CounterDelta, PnCounters, SavedCounters};
 use inputs::{Input, Keys, Shape, generation};
 use mimalloc::MiMalloc;
 use peers::{Counter, Crdts, Kit, Map, Tracked};
-use support::survey::{self, CONCORD, FLOOR, Survey};
+use support::survey::{self, CONCORD, Survey};
 
 /// The allocator of the command.
 #[global_allocator]
@@ -32,8 +32,8 @@ const SHAPES: [Shape; 6] = [
 /// Measures a row. Each side is an expression that makes a closure. That of the baselines is made once for each library,
 /// with its map and its type of counter.
 macro_rules! row {
-    ($survey:ident, $input:ident, $name:expr, $goal:expr, $ours:expr, |$map:ident: $counter:ident| $theirs:expr) => {
-        $survey.row(&format!("{}, {}", $name, $input.name), $goal, |rounds| {
+    ($survey:ident, $input:ident, $name:expr, $ours:expr, |$map:ident: $counter:ident| $theirs:expr) => {
+        $survey.row(&format!("{}, {}", $name, $input.name), |rounds| {
             rounds.add(CONCORD, $ours);
             {
                 type $counter = Kit;
@@ -48,7 +48,7 @@ macro_rules! row {
 }
 
 fn main() {
-    survey::run("counter_operations", "C23", |survey| {
+    survey::run("counter_operations", |survey| {
         for shape in SHAPES {
             let input = Input::new(shape);
             single_keys(survey, &input, shape);
@@ -88,16 +88,11 @@ fn single_keys(survey: &mut Survey, input: &Input, shape: Shape) {
         absent,
         ..
     } = input;
-    let goal = if matches!(shape, (Keys::Short, 100_000, _)) {
-        1.7
-    } else {
-        1.1
-    };
     let increments = || {
         let mut ours = ours.clone();
         batches(input, present, move |_, key| ours.increment(key, 1).ok())
     };
-    row!(survey, input, "increment", goal, increments(), |map: C| {
+    row!(survey, input, "increment", increments(), |map: C| {
         counts(input, map, C::add)
     });
     // The baselines add up all writers to return the new value, which not every caller needs.
@@ -105,7 +100,6 @@ fn single_keys(survey: &mut Survey, input: &Input, shape: Shape) {
         survey,
         input,
         "increment, peer returns no value",
-        1.1,
         increments(),
         |map: C| {
             let mut map = map.clone();
@@ -124,7 +118,6 @@ fn single_keys(survey: &mut Survey, input: &Input, shape: Shape) {
             survey,
             input,
             "increment by a handle",
-            3.0,
             by_handle(),
             |map: C| counts(input, map, C::add)
         );
@@ -134,17 +127,17 @@ fn single_keys(survey: &mut Survey, input: &Input, shape: Shape) {
             let mut ours = ours.clone();
             batches(input, present, move |_, key| ours.decrement(key, 1).ok())
         };
-        row!(survey, input, "decrement", 1.1, decrements(), |map: C| {
+        row!(survey, input, "decrement", decrements(), |map: C| {
             counts(input, map, C::subtract)
         });
         let differences = || batches(input, present, |_, key| ours.difference(key));
-        row!(survey, input, "difference", 1.0, differences(), |map: C| {
+        row!(survey, input, "difference", differences(), |map: C| {
             batches(input, present, |_, key| map.value(key))
         });
     }
-    for (name, texts, goal) in [("read", present, 1.0), ("read an absent key", absent, 0.8)] {
+    for (name, texts) in [("read", present), ("read an absent key", absent)] {
         let reads = || batches(input, texts, |_, key| ours.value(key));
-        row!(survey, input, name, goal, reads(), |map: C| batches(
+        row!(survey, input, name, reads(), |map: C| batches(
             input,
             texts,
             |_, key| map.value(key)
@@ -196,7 +189,6 @@ fn exchanges(survey: &mut Survey, input: &Input) {
             survey,
             input,
             format!("{size} increments, take, merge and take"),
-            1.0,
             relay(),
             |map: C| {
                 let (mut a, mut b, mut requests) =
@@ -225,7 +217,6 @@ fn exchanges(survey: &mut Survey, input: &Input) {
         survey,
         input,
         "find 10 lacking counts",
-        FLOOR,
         catch_up(),
         |map: C| {
             let mut a = map.clone();
@@ -256,7 +247,6 @@ fn whole_maps(survey: &mut Survey, input: &Input) {
         survey,
         input,
         "create and count each key",
-        FLOOR,
         build(),
         |_map: C| || {
             let mut map = Map::new(0);
@@ -274,7 +264,6 @@ fn whole_maps(survey: &mut Survey, input: &Input) {
         survey,
         input,
         "merge a snapshot into a new replica",
-        FLOOR,
         join,
         |map: C| || {
             let mut new = Map::new(0);
@@ -290,44 +279,31 @@ fn whole_maps(survey: &mut Survey, input: &Input) {
         survey,
         input,
         "merge a known snapshot",
-        FLOOR,
         repeat(),
         |map: C| {
             let mut copy = map.clone();
             move || copy.merge(map)
         }
     );
-    row!(
-        survey,
-        input,
-        "snapshot",
-        FLOOR,
-        || ours.snapshot(),
-        |map: C| || map.clone()
-    );
-    row!(survey, input, "clone", FLOOR, || ours.clone(), |map: C| {
+    row!(survey, input, "snapshot", || ours.snapshot(), |map: C| {
+        || map.clone()
+    });
+    row!(survey, input, "clone", || ours.clone(), |map: C| {
         || map.clone()
     });
     let copy = &ours.clone();
-    row!(
-        survey,
-        input,
-        "==",
-        FLOOR,
-        || assert!(ours == copy),
-        |map: C| {
-            let copy = map.clone();
-            move || assert!(*map == copy)
-        }
-    );
+    row!(survey, input, "==", || assert!(ours == copy), |map: C| {
+        let copy = map.clone();
+        move || assert!(*map == copy)
+    });
     let sum = || ours.iter().map(|(_, value)| value).sum::<u64>();
-    row!(survey, input, "iterate", FLOOR, sum, |map: C| || map
+    row!(survey, input, "iterate", sum, |map: C| || map
         .counters
         .values()
         .map(C::get)
         .sum::<i64>());
     let sum = || snapshot.iter().map(|entry| entry.total()).sum::<u64>();
-    row!(survey, input, "list a delta", FLOOR, sum, |map: C| || map
+    row!(survey, input, "list a delta", sum, |map: C| || map
         .counters
         .values()
         .map(C::get)
@@ -338,7 +314,6 @@ fn whole_maps(survey: &mut Survey, input: &Input) {
         survey,
         input,
         "filter and collect a delta",
-        FLOOR,
         filter,
         |map: C| || {
             let kept = map.counters.iter().filter(|(key, _)| is_kept(key));
@@ -346,7 +321,7 @@ fn whole_maps(survey: &mut Survey, input: &Input) {
         }
     );
     // Neither a hash map nor a counter of `crdt-kit` can be hashed.
-    survey.row(&format!("hash, {}", input.name), FLOOR, |rounds| {
+    survey.row(&format!("hash, {}", input.name), |rounds| {
         let hasher = BuildHasherDefault::<DefaultHasher>::new;
         let sorted = BTreeMap::from_iter(input.crdts.counters.clone());
         rounds.add(CONCORD, move || hasher().hash_one(ours));
@@ -359,7 +334,6 @@ fn whole_maps(survey: &mut Survey, input: &Input) {
                 survey,
                 input,
                 concat!("write ", $format),
-                FLOOR,
                 || $write(ours),
                 |map: C| || $write(map)
             );
@@ -375,7 +349,6 @@ fn whole_maps(survey: &mut Survey, input: &Input) {
                 survey,
                 input,
                 concat!("load ", $format),
-                FLOOR,
                 load(),
                 |map: C| {
                     let bytes = $write(map).expect("it serializes");

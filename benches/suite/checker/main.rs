@@ -1,70 +1,64 @@
-//! Benchmarks the checker's public API against the faster of stateright's BFS and DFS, and against Spin.
+//! Benchmarks the checker's public API against the faster of stateright's BFS and DFS, on one thread.
 //!
-//! Concord runs with its default safeguards. It and stateright use mimalloc, as the command does, and check the same
-//! safety properties; Spin checks none. After `cargo bench --bench checker --`:
+//! Concord runs with its default safeguards. Both use mimalloc, as the command does, and check the same safety
+//! properties. After `cargo bench --bench checker --`:
 //!
-//! - `goals` measures and saves the goals.
-//! - `NAME` measures the spaces that have `NAME` in their name, and saves nothing.
-//! - `tenfold`, or a name such as `tenfold/plain`, measures much larger spaces once, in memory and on disk.
-//! - `--search SPACE ENGINE [THREADS [MIB]]` makes one search in this process, as a profiler needs it. `SPACE` is the
-//!   start of a name. `ENGINE` is `concord`, `declared`, `failfast`, `breadthfirst`, `depthfirst`, `checkpoint`, `disk`,
-//!   `limit`, `bfs`, `dfs` or `spin`. `MIB` is the memory limit of `disk`.
+//! - `NAME` measures only the spaces that have `NAME` in their name.
+//! - `--search SPACE ENGINE` makes one search in this process, as a profiler needs it. `SPACE` is the start of a name.
+//!   `ENGINE` is `concord`, `declared`, `failfast`, `bfs` or `dfs`.
 
 mod cost;
-mod growth;
-mod limit;
 mod models;
 mod search;
 mod spaces;
-mod table;
 
-use criterion::criterion_group;
 use mimalloc::MiMalloc;
+use support::{RUNS, Spread};
 
+use cost::Cost;
 use search::Engine;
-use spaces::{SPACES, Space, TENFOLD};
-use support::cpu::CpuTime;
+use spaces::{SPACES, Space};
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
-
-type Criterion = criterion::Criterion<CpuTime>;
-
-criterion_group! {
-    name = benches;
-    // A search has threads of its own.
-    config = support::groups::configured(CpuTime::Process);
-    targets = growth::grown
-}
 
 fn main() {
     if cfg!(not(target_os = "linux")) {
         println!("skipped: this bench reads /proc");
         return;
     }
-    if cost::answer() || !support::is_bench() {
-        return;
-    }
-    support::measure("checker", |goals| table::measure(goals, ""));
-    if let [name] = &support::arguments()[..] {
-        if name.starts_with("tenfold") {
-            let spaces = TENFOLD.iter().filter(|space| space.name.starts_with(name));
-            spaces.for_each(compare_with_disk);
-        } else if SPACES.iter().any(|space| space.name.contains(name)) {
-            support::repeat("checker", |goals| table::measure(goals, name));
+    match &support::arguments()[..] {
+        [flag, space, engine] if flag == cost::SEARCH => cost::search_and_print(space, engine),
+        filters if support::is_bench() => {
+            for space in SPACES {
+                if filters.iter().all(|filter| space.name.contains(filter)) {
+                    compare(space);
+                }
+            }
         }
+        _ => {}
     }
-    support::groups::run(benches);
 }
 
-/// Prints the costs of a search in memory and of one on disk.
-fn compare_with_disk(space: &Space) {
-    let name = space.name;
-    let places = [("in memory", Engine::Concord), ("on disk", Engine::Disk)];
-    let [in_memory, on_disk] = places.map(|(place, engine)| {
-        let cost = cost::ask(name, engine.into()).expect("only Spin can be missing");
-        println!("{name}, {place}: {cost}");
-        cost.states
-    });
-    assert_eq!(in_memory, on_disk, "{name}");
+/// Prints the ratios of each of concord's engines on a space: the speed against the faster search of stateright, and the
+/// memory against its DFS. Above 1, concord is better.
+fn compare(space: &Space) {
+    let mut speeds = space.engines.map(|_| Vec::new());
+    let mut memories = space.engines.map(|_| Vec::new());
+    for _ in 0..RUNS {
+        let bfs = Cost::measure(space, Engine::Bfs);
+        let dfs = Cost::measure(space, Engine::Dfs);
+        assert_eq!(bfs.states, dfs.states);
+        for (index, engine) in space.engines.into_iter().enumerate() {
+            let ours = Cost::measure(space, engine);
+            assert_eq!(ours.states, dfs.states);
+            speeds[index].push(bfs.seconds.min(dfs.seconds) / ours.seconds);
+            memories[index].push(dfs.mebibytes / ours.mebibytes);
+        }
+    }
+    for ((engine, speeds), memories) in space.engines.into_iter().zip(speeds).zip(memories) {
+        let speed = Spread::of(speeds).expect("there are runs");
+        let memory = Spread::of(memories).expect("there are runs");
+        println!("{}, {engine:?}: speed {speed}, memory {memory}", space.name);
+    }
 }

@@ -2,13 +2,9 @@
 //!
 //! `crdts` does less: it has one counter, integers for actors, and no threads. Valkey does not replicate here, and
 //! neither does the node that it is compared with. Results are checked before or after they are timed.
-//!
-//! The argument `history` measures only how long it takes to check the history of three nodes.
 
-mod history;
 mod server;
 
-use std::cell::RefCell;
 use std::env;
 use std::fs;
 use std::hint::black_box;
@@ -20,17 +16,15 @@ use concord::adapters::{Durability, Offline, SharedCounter};
 use concord::systems::counter::keys;
 use concord::systems::counter::transfer::{Entries, Version};
 use concord::systems::counter::{DataKey, Direction, Generation};
-use concord_goals as goals;
-use concord_goals::Bound::{self, AtLeast, AtMost};
-use concord_goals::{Comparison, Run, median};
 use crdts::{CmRDT as _, CvRDT as _, GCounter};
 use mimalloc::MiMalloc;
 use serde_json::json;
 use tempfile::TempDir;
 
 use server::Server;
-use support::Goals;
 use support::rounds::{Rounds, timed};
+use support::survey::{self, CONCORD, Survey};
+use support::{Times, median};
 
 /// The allocator of the command, which this program also stands in for.
 #[global_allocator]
@@ -38,89 +32,20 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 const KEY: &str = "/LIKES/INCR/t1";
 const SUB_COUNTERS: u64 = 1_000;
-const OURS: &str = "concord";
-const THEIRS: &str = "baseline";
+const CRDTS: &str = "crdts 7.3.2 GCounter";
+const VALKEY: &str = "INCR with appendfsync always";
 
 fn main() -> ExitCode {
     if env::args().nth(1).as_deref() == Some(server::SUBCOMMAND) && !support::is_bench() {
         return concord::cli::main(&[]);
     }
-    if support::arguments() == ["history"] {
-        support::repeat("node", history::growth);
-    }
-    let comparisons = RefCell::new(Vec::new());
-    support::measure("node", |goals| {
-        let comparisons = &mut comparisons.borrow_mut();
-        let mut results = Results { goals, comparisons };
-        increments_and_reads(&mut results);
-        merges(&mut results);
-        durable_increments(&mut results);
-        growth(&mut results);
-        history::growth(results.goals);
+    survey::run("node", |survey| {
+        increments_and_reads(survey);
+        merges(survey);
+        durable_increments(survey);
+        survey.row_measured("catch-up, 1,000 keys, a million increments", catch_up);
     });
-    let comparisons = comparisons.into_inner();
-    if !comparisons.is_empty() {
-        goals::save_comparisons(&goals::directory(), &comparisons)
-            .expect("the target directory is writable");
-    }
     ExitCode::SUCCESS
-}
-
-struct Results<'a> {
-    goals: &'a mut Goals,
-    comparisons: &'a mut Vec<Comparison>,
-}
-
-impl Results<'_> {
-    /// Records the nanoseconds that concord and a baseline take, and the goal for their ratio if there is one.
-    fn record(
-        &mut self,
-        [operation, function, baseline]: [&str; 3],
-        times: [f64; 2],
-        goal: Option<(&str, Bound)>,
-    ) {
-        println!(
-            "{operation}: {:.1} ns / {baseline}: {:.1} ns",
-            times[0], times[1]
-        );
-        self.comparisons
-            .push(Comparison::new(operation, function, baseline, times));
-        if let Some((id, bound)) = goal {
-            self.goal(
-                id,
-                &format!("{operation}, {function}"),
-                bound,
-                baseline,
-                times,
-            );
-        }
-    }
-
-    fn goal(
-        &mut self,
-        id: &str,
-        what: &str,
-        bound: Bound,
-        baseline: &str,
-        [ours, theirs]: [f64; 2],
-    ) {
-        let ratio = Some(bound.ratio(ours, theirs));
-        self.goals.push(
-            id,
-            what,
-            bound,
-            baseline,
-            Run {
-                ratio,
-                samples: None,
-            },
-        );
-    }
-}
-
-fn times(rounds: Rounds<'_>) -> [f64; 2] {
-    let group = rounds.measure();
-    [OURS, THEIRS].map(|name| group[name].median.expect("every sample is valid"))
 }
 
 fn folder() -> TempDir {
@@ -156,7 +81,7 @@ fn crdts(total: u64) -> GCounter<u64> {
 }
 
 /// Times increments and reads through a `SharedCounter`. The first read of a key, which loads it, is not timed.
-fn increments_and_reads(results: &mut Results<'_>) {
+fn increments_and_reads(survey: &mut Survey) {
     let folder = tempfile::tempdir().expect("a folder");
     let counter = SharedCounter::open(folder.path().join("a"), "a", Offline, Durability::OnDemand);
     let counter = counter.expect("a new file");
@@ -167,30 +92,19 @@ fn increments_and_reads(results: &mut Results<'_>) {
     theirs.apply(theirs.inc(0));
     assert_eq!(theirs.read(), counter.read(KEY).into());
 
-    let mut rounds = Rounds::default();
-    rounds.add(OURS, increment);
-    rounds.add(THEIRS, || theirs.apply(theirs.inc(black_box(500))));
-    let names = [
-        "increment, 1,000 sub-counters",
-        "`SharedWriter::increment`, in memory",
-        "crdts 7.3.2 `GCounter::inc` and `apply`",
-    ];
-    results.record(names, times(rounds), None);
-
-    let mut rounds = Rounds::default();
-    rounds.add(OURS, || counter.try_read(black_box(KEY)));
-    rounds.add(THEIRS, || black_box(&theirs).read());
-    let names = [
-        "read, 1,000 sub-counters",
-        "`SharedCounter::try_read`, in memory",
-        "crdts 7.3.2 `GCounter::read`",
-    ];
-    results.record(names, times(rounds), Some(("C16", AtLeast(10.0))));
+    survey.row("SharedWriter::increment, 1,000 sub-counters", |rounds| {
+        rounds.add(CONCORD, increment);
+        rounds.add(CRDTS, || theirs.apply(theirs.inc(black_box(500))));
+    });
+    survey.row("SharedCounter::try_read, 1,000 sub-counters", |rounds| {
+        rounds.add(CONCORD, || counter.try_read(black_box(KEY)));
+        rounds.add(CRDTS, || black_box(&theirs).read());
+    });
 }
 
 /// A node looks up the stored versions of the entries that it receives, and merges those entries into them. Both sides
 /// consume their argument; the copies are not timed.
-fn merges(results: &mut Results<'_>) {
+fn merges(survey: &mut Survey) {
     let ([old, new], [their_old, their_new]) = ([1, 2].map(entries), [1, 2].map(crdts));
     let (mut merged, mut their_merged) = (old.clone(), their_old.clone());
     let changes = merged.merge(new.clone());
@@ -201,25 +115,20 @@ fn merges(results: &mut Results<'_>) {
         [((Direction::Incr, DataKey::new(KEY)), SUB_COUNTERS)]
     );
 
-    let mut rounds = Rounds::default();
-    rounds.add_timed(OURS, |calls| {
-        let inputs = (0..calls).map(|_| (old.clone(), new.clone()));
-        inputs
-            .map(|(mut ours, theirs)| timed(|| drop(black_box(ours.merge(theirs)))))
-            .sum()
+    survey.row("Entries::merge, 1,000 newer sub-counters", |rounds| {
+        rounds.add_timed(CONCORD, |calls| {
+            let inputs = (0..calls).map(|_| (old.clone(), new.clone()));
+            inputs
+                .map(|(mut ours, theirs)| timed(|| drop(black_box(ours.merge(theirs)))))
+                .sum()
+        });
+        rounds.add_timed(CRDTS, |calls| {
+            let inputs = (0..calls).map(|_| (their_old.clone(), their_new.clone()));
+            inputs
+                .map(|(mut ours, theirs)| timed(|| black_box(&mut ours).merge(theirs)))
+                .sum()
+        });
     });
-    rounds.add_timed(THEIRS, |calls| {
-        let inputs = (0..calls).map(|_| (their_old.clone(), their_new.clone()));
-        inputs
-            .map(|(mut ours, theirs)| timed(|| black_box(&mut ours).merge(theirs)))
-            .sum()
-    });
-    let names = [
-        "merge, 1,000 newer sub-counters",
-        "`Entries::merge`, in memory",
-        "crdts 7.3.2 `GCounter::merge`",
-    ];
-    results.record(names, times(rounds), Some(("C17", AtLeast(2.0))));
 }
 
 fn keys(count: usize) -> Vec<String> {
@@ -239,118 +148,98 @@ fn pipelines(server: &Server, key_count: usize, depth: usize) -> Vec<String> {
 }
 
 /// Measures the wall-clock time of one client's durable increments. Both servers sync before they respond.
-fn durable_increments(results: &mut Results<'_>) {
-    const PIPELINES_PER_SAMPLE: usize = 100;
-    for (operation, key_count, depth, goal) in [
-        (
-            "increment, one at a time",
-            1,
-            1,
-            Some(("C18", AtLeast(0.7))),
-        ),
-        (
-            "increment, 100 pipelined",
-            1,
-            100,
-            Some(("C18", AtLeast(1.0))),
-        ),
-        ("increment, 100 pipelined over 1,000 keys", 1_000, 100, None),
-    ] {
+fn durable_increments(survey: &mut Survey) {
+    for (key_count, depth) in [(1, 1), (1, 100), (1_000, 100)] {
         let folder = folder();
         let Some(mut valkey) = Server::valkey(folder.path()) else {
-            return println!(
-                "C18 is not measured: neither valkey-server nor redis-server is in PATH"
+            println!(
+                "durable increments are not measured: neither valkey-server nor redis-server is in PATH"
             );
+            return;
         };
-        let baseline = format!("{} `INCR`, `appendfsync always`", valkey.label);
-        let mut node = Server::node(folder.path(), "a", None);
-        let (mut rounds, mut sent) = (Rounds::default(), [0; 2]);
-        for ((name, server), sent) in [(OURS, &mut node), (THEIRS, &mut valkey)]
-            .into_iter()
-            .zip(&mut sent)
-        {
-            let pipelines = pipelines(server, key_count, depth);
-            rounds.add_timed(name, move |calls| {
-                let begun = Instant::now();
-                for pipeline in pipelines
-                    .iter()
-                    .cycle()
-                    .take(calls as usize * PIPELINES_PER_SAMPLE)
-                {
-                    server.increment(pipeline, depth);
-                    *sent += depth;
-                }
-                begun.elapsed()
-            });
-        }
-        let times = times(rounds).map(|time| time / (PIPELINES_PER_SAMPLE * depth) as f64);
-        assert_eq!(
-            node.ask("read", &json!({"key": keys(1)[0]})),
-            sent[0] / key_count
+        let name = format!(
+            "durable increment beside {}, {key_count} keys, pipelines of {depth}",
+            valkey.label
         );
-        results.record(
-            [operation, "`concord counter node`, durable", &baseline],
-            times,
-            goal,
-        );
+        survey.row_measured(&name, || {
+            let mut node = Server::node(folder.path(), "a", None);
+            compare_increments(&mut node, &mut valkey, key_count, depth)
+        });
     }
 }
 
-/// Measures the store of a running node, and the time that a new node takes to catch up.
-fn growth(results: &mut Results<'_>) {
+/// Returns the wall-clock time of one increment on each server, and checks the node's count.
+fn compare_increments(
+    node: &mut Server,
+    valkey: &mut Server,
+    key_count: usize,
+    depth: usize,
+) -> Times {
+    const PIPELINES_PER_CALL: usize = 100;
+    let mut rounds = Rounds::default();
+    let (mut sent_to_node, mut sent_to_valkey) = (0, 0);
+    for (name, server, sent) in [
+        (CONCORD, &mut *node, &mut sent_to_node),
+        (VALKEY, valkey, &mut sent_to_valkey),
+    ] {
+        let pipelines = pipelines(server, key_count, depth);
+        rounds.add_timed(name, move |calls| {
+            let count = calls as usize * PIPELINES_PER_CALL;
+            *sent += count * depth;
+            let begun = Instant::now();
+            for pipeline in pipelines.iter().cycle().take(count) {
+                server.increment(pipeline, depth);
+            }
+            begun.elapsed()
+        });
+    }
+    let mut times = rounds.measure();
+    for time in times.values_mut() {
+        *time /= (PIPELINES_PER_CALL * depth) as f64;
+    }
+    let first_value = node.ask("read", &json!({"key": keys(1)[0]}));
+    assert_eq!(first_value, sent_to_node / key_count);
+    times
+}
+
+/// Measures whether a longer history makes a new node take longer to catch up.
+fn catch_up() -> Times {
+    Times::from([
+        (CONCORD, catch_up_after(1_000_000)),
+        ("concord after 10,000 increments", catch_up_after(10_000)),
+    ])
+}
+
+/// Returns the median nanoseconds in which a new node catches up with one that has counted `increments` on 1,000 keys.
+/// Also prints the size of that node's store.
+fn catch_up_after(increments: usize) -> f64 {
     const KEYS: usize = 1_000;
     const DEPTH: usize = 100;
     const JOINS: usize = 15;
-    let mut sources = [1_000_000, 10_000].map(|increments| {
-        let folder = folder();
-        let mut node = Server::node(folder.path(), "a", None);
-        for pipeline in pipelines(&node, KEYS, DEPTH)
-            .iter()
-            .cycle()
-            .take(increments / DEPTH)
-        {
-            node.increment(pipeline, DEPTH);
-        }
-        (node, folder, increments, Vec::new())
-    });
+    let source_folder = folder();
+    let mut source = Server::node(source_folder.path(), "a", None);
+    let pipelines = pipelines(&source, KEYS, DEPTH);
+    for pipeline in pipelines.iter().cycle().take(increments / DEPTH) {
+        source.increment(pipeline, DEPTH);
+    }
+    let peer = format!("a={}", source.label);
+    let mut times = Vec::new();
     for _ in 0..JOINS {
-        for (source, _, increments, times) in &mut sources {
-            let (folder, begun) = (folder(), Instant::now());
-            let mut node = Server::node(folder.path(), "b", Some(&format!("a={}", source.label)));
-            while node.ask("status", &json!({}))["complete"] != true {
-                sleep(Duration::from_micros(200));
-            }
-            times.push(begun.elapsed().as_nanos() as f64);
-            for key in keys(KEYS) {
-                assert_eq!(node.ask("read", &json!({ "key": key })), *increments / KEYS);
-            }
+        let folder = folder();
+        let begun = Instant::now();
+        let mut node = Server::node(folder.path(), "b", Some(&peer));
+        while node.ask("status", &json!({}))["complete"] != true {
+            sleep(Duration::from_micros(200));
+        }
+        times.push(begun.elapsed().as_nanos() as f64);
+        for key in keys(KEYS) {
+            assert_eq!(node.ask("read", &json!({ "key": key })), increments / KEYS);
         }
     }
-    let (function, baseline) = (
-        "`concord counter node`, durable",
-        "concord after 10,000 increments",
+    let store = fs::metadata(source_folder.path().join("a")).expect("the node has a store");
+    println!(
+        "the store has {} bytes after {increments} increments",
+        store.len()
     );
-    let times = sources
-        .each_ref()
-        .map(|(.., times)| median(times.clone()).expect("there are joins"));
-    let names = [
-        "catch-up, 1,000 keys, a million increments",
-        function,
-        baseline,
-    ];
-    results.record(names, times, Some(("C19", AtMost(2.0))));
-    let sizes = sources.each_ref().map(|(_, folder, ..)| {
-        fs::metadata(folder.path().join("a"))
-            .expect("the store")
-            .len()
-    });
-    println!("store: {} and {} bytes", sizes[0], sizes[1]);
-    let what = format!("store size, 1,000 keys, a million increments, {function}");
-    results.goal(
-        "C20",
-        &what,
-        AtMost(2.0),
-        baseline,
-        sizes.map(|size| size as f64),
-    );
+    median(times).expect("there are joins")
 }

@@ -26,8 +26,8 @@ use std::env;
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
-use concord_goals::median;
 use mimalloc::MiMalloc;
+use support::median;
 
 use server::{Server, Usage, key};
 

@@ -67,7 +67,7 @@ fn row<const N: usize>(
 ) {
     let names = workloads.each_ref().map(|(name, _)| *name);
     let measured = compare(operation, LONG_SAMPLE, workloads);
-    let time = |name: &str| measured[name].median.expect("every sample is valid");
+    let time = |name: &str| measured[name];
     let ours = time(names[0]);
     let ratios = names[1..]
         .iter()

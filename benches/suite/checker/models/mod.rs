@@ -6,4 +6,3 @@ pub(crate) mod election;
 pub(crate) mod paxos;
 pub(crate) mod quorum;
 pub(crate) mod replicated_log;
-pub(crate) mod shared_set;
