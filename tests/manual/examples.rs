@@ -65,6 +65,17 @@ fn every_page_is_in_a_tested_part_and_in_the_index() {
     }
 }
 
+#[test]
+fn diagram_matches_its_counterexample() {
+    let session = Session::new();
+    let model = "counter/crdt@state_overwrites";
+    let script =
+        format!("concord check {model} --out found >log && concord graph found/*-converges.json");
+    let drawn = session.run("docs/use/start/invariant.md", &script, 0);
+    assert_eq!(drawn, Page::read("docs/images/state_overwrites.svg").text);
+    session.end();
+}
+
 fn run(page: Page) {
     let programs = std::fs::read_to_string(root().join(PROGRAMS)).expect("it is there");
     let page = Page {

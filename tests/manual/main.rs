@@ -1,9 +1,9 @@
 //! Tests the manual. The examples in `README.md`, `docs/use/` and the pages on protocols, formats, upgrades and limits
-//! run verbatim and print the output shown, and everything that the pages refer to exists.
+//! run verbatim and print the output shown, and their links resolve.
 
 #![cfg(unix)]
 
 mod examples;
-mod names;
+mod links;
 mod page;
 mod session;

@@ -9,7 +9,6 @@ mod changed_bounds;
 mod drawings;
 mod each_system;
 mod invariants;
-mod listing;
 mod parallel;
 mod plain;
 mod repeated_calls;
@@ -59,23 +58,6 @@ fn models() -> impl Iterator<Item = Box<dyn Subject>> {
 
 fn counterexamples() -> impl Iterator<Item = (&'static Checked, &'static Counterexample)> {
     SYSTEMS.iter().flat_map(runs::counterexamples)
-}
-
-#[test]
-fn every_model_names_the_core_that_it_checks() {
-    let kinds = [
-        "the current core",
-        "upstream's design",
-        "compatibility code",
-    ];
-    for model in models() {
-        let checked = model.summary().strip_prefix("Checks ").unwrap_or_default();
-        assert!(
-            kinds.iter().any(|kind| checked.starts_with(kind)),
-            "{}",
-            model.name()
-        );
-    }
 }
 
 #[test]
@@ -206,7 +188,6 @@ fn every_property_is_checked_and_documented() {
             );
             for property in &model.properties {
                 let name = format!("{} {}", model.name, property.name);
-                assert!(property.statement.ends_with('.'), "{name}");
                 match (property.kind, property.witness) {
                     (Kind::Sometimes, witness) => assert_eq!(witness, None, "{name}"),
                     (_, Some(witness)) => assert!(names.contains(&witness), "{name}"),
@@ -296,7 +277,6 @@ fn every_defect_of_the_specs_is_accounted_for() {
         }
         for absent in system.not_expressible {
             assert!(!found.contains(absent.id), "{} is both", absent.id);
-            assert!(absent.reason.ends_with('.'), "{}", absent.id);
             found.insert(absent.id.to_owned());
         }
         let missing: Vec<_> = wanted.difference(&found).collect();

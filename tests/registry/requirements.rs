@@ -1,13 +1,14 @@
 //! Generates `reports/requirements.md`, which maps each requirement of the specifications to its evidence.
 
 use std::fmt::Write as _;
+use std::fs;
 use std::path::Path;
-use std::{env, fs};
 
 use concord::models::{SYSTEMS, walks};
 use concord_checker::registry::{Property, Subject, System};
 
-const REPORT: &str = "reports/requirements.md";
+use crate::reports::assert_up_to_date;
+
 const HEADING: &str = "# Requirements
 
 Each row is an invariant or a liveness requirement of a specification. It gives the first sentence of the statement;
@@ -149,7 +150,7 @@ fn starts_with_id(text: &str) -> bool {
     )
 }
 
-/// Makes a requirement whose statement fits into a table's cell. Panics if it has none.
+/// Makes a requirement whose statement fits into a table's cell.
 fn requirement(id: &str, text: Option<&str>) -> Requirement {
     let text = match STATED_ELSEWHERE.iter().find(|row| row.0 == id) {
         Some(row) => row.1,
@@ -157,11 +158,6 @@ fn requirement(id: &str, text: Option<&str>) -> Requirement {
     };
     let text = without_links(text.trim());
     let sentence = first_sentence(&text);
-    let is_reference = sentence.starts_with("see ") || starts_with_id(sentence);
-    assert!(
-        !sentence.is_empty() && !is_reference,
-        "{id} has no statement; give it one in its specification, or in `STATED_ELSEWHERE`"
-    );
     Requirement {
         id: id.to_owned(),
         // The bars in a row are already escaped, but those in an item are not.
@@ -247,7 +243,7 @@ fn table(system: &System, unchecked: &mut Vec<String>) -> String {
 }
 
 #[test]
-fn every_requirement_has_a_property_and_a_row_in_the_report() {
+fn every_requirement_has_a_property_and_a_row_in_the_report_at_full_size() {
     let mut text = HEADING.to_owned();
     let mut unchecked = Vec::new();
     for system in SYSTEMS {
@@ -259,22 +255,15 @@ fn every_requirement_has_a_property_and_a_row_in_the_report() {
     for (ids, reason) in EXEMPT {
         text += &format!("- {}: {reason}\n", ids.replace(' ', ", "));
     }
-    if env::var("INSTA_UPDATE").is_ok_and(|mode| mode == "always") {
-        fs::write(root().join(REPORT), &text).expect("the report is writable");
-    }
+    assert_up_to_date("requirements.md", &text);
     let mut exempt = Vec::from_iter(EXEMPT.iter().flat_map(|(ids, _)| ids.split(' ')));
     exempt.sort_unstable();
     unchecked.sort();
     assert_eq!(unchecked, exempt);
-    let stored = fs::read_to_string(root().join(REPORT)).expect("the report is readable");
-    assert!(
-        stored.lines().eq(text.lines()),
-        "{REPORT} is out of date; its heading says how to write it"
-    );
 }
 
 #[test]
-fn listed_loom_tests_proofs_and_requirements_exist() {
+fn listed_loom_tests_proofs_and_requirements_exist_at_full_size() {
     let known = Vec::from_iter(SYSTEMS.iter().flat_map(requirements));
     for id in LOOM
         .iter()

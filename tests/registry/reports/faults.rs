@@ -2,74 +2,68 @@
 
 use std::fmt::{self, Write as _};
 
-use concord_checker::engine::PropertyVerdict;
-use concord_checker::registry::System;
+use concord::models::SYSTEMS;
+use concord_checker::engine::{PropertyVerdict, Run};
+use concord_checker::registry::Variant;
 use concord_cli::text::{WRITABLE, counted, origin};
 use concord_search::counterexample::format::Counterexample;
 use concord_search::model::Verdict;
 
-use super::{CheckedModel, VariantRun};
+use crate::runs::checked;
 
-pub(super) fn render(systems: &[System], checked: &[CheckedModel]) -> String {
+pub(super) fn render() -> String {
     let mut text = String::new();
-    write(&mut text, systems, checked).expect(WRITABLE);
+    write(&mut text).expect(WRITABLE);
     text
 }
 
-fn write(out: &mut String, systems: &[System], checked: &[CheckedModel]) -> fmt::Result {
+fn write(out: &mut String) -> fmt::Result {
     writeln!(out, "# Variants\n")?;
     writeln!(
         out,
         "Each variant is a correct model with one seeded bug. This file lists the properties that catch\n\
          it and the shortest counterexample within quick bounds. `tests/registry/reports.rs` writes this file."
     )?;
-    for system in systems {
-        let models = checked
-            .iter()
-            .filter(|model| model.correct.system == system.name);
-        for model in models.filter(|model| !model.faults.is_empty()) {
-            writeln!(out, "\n## {}", model.model)?;
-            for variant in &model.faults {
-                write_fault(out, variant)?;
+    for system in SYSTEMS {
+        for model in (system.models)() {
+            if !model.faults().is_empty() {
+                writeln!(out, "\n## {}", model.name())?;
+            }
+            for variant in model.faults() {
+                let search = checked(system).iter().find(|search| {
+                    search.subject.name() == model.name() && search.variant == Some(variant.name)
+                });
+                let search = search.expect("the full suite searches every variant");
+                write_variant(out, variant, &search.outcome)?;
             }
         }
     }
     Ok(())
 }
 
-fn write_fault(out: &mut String, variant: &VariantRun) -> fmt::Result {
-    let fault = &variant.fault;
-    writeln!(out, "\n### {}\n", fault.name)?;
-    writeln!(out, "{}\n", fault.statement)?;
-    let ids = match fault.ids {
+/// Writes a variant's section: its bug, the properties that must catch it, and the shortest of their counterexamples.
+fn write_variant(out: &mut String, variant: &Variant, run: &Run) -> fmt::Result {
+    writeln!(out, "\n### {}\n", variant.name)?;
+    writeln!(out, "{}\n", variant.statement)?;
+    let ids = match variant.ids {
         [] => String::new(),
         ids => format!(": {}", ids.join(", ")),
     };
-    writeln!(out, "- {}{ids}", origin(fault))?;
-    let run = &variant.outcome;
-    for property in run
-        .properties
-        .iter()
-        .filter(|property| is_expected(property))
-    {
+    writeln!(out, "- {}{ids}", origin(variant))?;
+    let must_catch = |property: &&PropertyVerdict| property.expected == Some(Verdict::Violated);
+    let catching = Vec::from_iter(run.properties.iter().filter(must_catch));
+    for property in &catching {
         writeln!(out, "- {}", caught(property))?;
     }
-    let is_catching = |found: &&Counterexample| {
-        let mut properties = run
-            .properties
-            .iter()
-            .filter(|property| is_expected(property));
-        properties.any(|property| property.name == found.property)
-    };
-    let catching = variant.outcome.counterexamples.iter().filter(is_catching);
-    match catching.min_by_key(|counterexample| counterexample.steps.len()) {
+    let shortest = run
+        .counterexamples
+        .iter()
+        .filter(|found| catching.iter().any(|it| it.name == found.property))
+        .min_by_key(|found| found.steps.len());
+    match shortest {
         Some(shortest) => write_steps(out, shortest),
         None => Ok(()),
     }
-}
-
-fn is_expected(property: &PropertyVerdict) -> bool {
-    property.expected == Some(Verdict::Violated)
 }
 
 fn caught(property: &PropertyVerdict) -> String {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use concord::models::SYSTEMS;
 use concord_search::model::Bounds;
 use serde::Serialize;
 
-use super::CheckedModel;
+use crate::runs::correct;
 
 #[derive(Serialize)]
 struct StateSpaces<'a> {
@@ -22,16 +23,16 @@ struct StateSpace<'a> {
     depth: usize,
 }
 
-pub(super) fn render(checked: &[CheckedModel]) -> String {
-    let models = checked.iter().map(|model| {
-        let run = &model.correct;
+pub(super) fn render() -> String {
+    let models = SYSTEMS.iter().flat_map(correct).map(|search| {
+        let run = &search.outcome;
         let space = StateSpace {
             bounds: &run.bounds,
             states: run.states,
             transitions: run.transitions,
             depth: run.depth,
         };
-        (model.model, space)
+        (search.subject.name(), space)
     });
     let spaces = StateSpaces {
         schema: "concord.state-space/1",
