@@ -1,4 +1,4 @@
-//! Tests the sampled models. `reports::check_passes_all_built_in_models` takes their whole samples.
+//! Tests the sampled models. `concord check` takes their whole samples.
 
 use concord::models::{SYSTEMS, walks};
 use concord_checker::engine::{Judgement, Walks};

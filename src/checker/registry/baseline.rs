@@ -10,16 +10,8 @@ use stateright::Model;
 /// A model whose actions are their target states, since stateright needs `Send` actions.
 struct Adapter(Description<'static>);
 
-/// Runs one of stateright's searches as a baseline.
-///
-/// To compare times, enable the feature `baseline` in an optimized build. Otherwise stateright runs on type-erased
-/// states, which is slower.
+/// Runs one of stateright's searches for a second opinion. Its states are type-erased, so its time means little.
 pub fn baseline(model: Description<'static>, traversal: Traversal) -> Peer {
-    // Cargo enables the benchmarks' features for tests too, which should not compile this for every model.
-    #[cfg(all(feature = "baseline", not(debug_assertions)))]
-    if !model.options.may_stop {
-        return model.search().baseline(traversal);
-    }
     let adapter = Adapter(model.with(|options| options.is_search = true));
     let mut definition = Definition::plain();
     for (property, compiled) in adapter.0.properties.iter().zip(&adapter.0.compiled.claims) {

@@ -138,10 +138,6 @@ pub trait DynSearch: Send + Sync {
 
     /// Returns the loop of the depth-first lookahead, or `None` if the model uses symmetry reduction or has small states.
     fn lookahead<'a>(&'a self, of: &'a Description<'a>) -> Option<Expander<'a>>;
-
-    /// Runs stateright's own search on the model, as a baseline for benchmarks.
-    #[cfg(all(feature = "baseline", not(debug_assertions)))]
-    fn baseline(&self, traversal: super::baseline::Traversal) -> super::baseline::Peer;
 }
 
 /// A type-erased state or action of a model.

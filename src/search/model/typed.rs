@@ -537,14 +537,6 @@ impl<M: Searchable> DynSearch for Typed<'_, M> {
             None => of.erased_lookahead(),
         })
     }
-
-    #[cfg(all(feature = "baseline", not(debug_assertions)))]
-    fn baseline(&self, traversal: super::baseline::Traversal) -> super::baseline::Peer {
-        let ModelRef::Owned(model) = &self.model else {
-            unreachable!("the registry owns its models");
-        };
-        super::baseline::Baseline::of(Arc::clone(model), &self.definition).search(traversal)
-    }
 }
 
 /// The statically typed model interface that the search loop calls. It does not catch panics; see [`Mode`].

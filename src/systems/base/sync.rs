@@ -194,7 +194,7 @@ impl Hint {
 
 /// The number of backoffs from a held lock before sleeping, and the spins per backoff. Retrying immediately would take
 /// the lock's cache line from a holder that is about to finish. Backing off makes two threads on one queue four times
-/// as fast (`benches/broadcast/main.rs`).
+/// as fast.
 const STANDS_BACK: (u32, u32) = (3, 200);
 
 /// Locks the mutex, ignoring poisoning: the guarded data changes only in whole steps.

@@ -1,4 +1,4 @@
-//! A cache-friendly index for predecessor search over many keys (`benches/catalog/main.rs`).
+//! A cache-friendly index for predecessor search over many keys.
 //!
 //! Each key is reduced to a *head*: its bytes at the first eight positions where any keys differ. Heads are ordered
 //! like their keys, so everything but ties is decided by searching numbers, in a static tree with one cache line per

@@ -3,7 +3,7 @@
 //! A B+ tree without pointers: the lowest layer holds the numbers, eight per cache line, and each other layer holds the
 //! last numbers of the lines below it. A search reads one line per layer, with independent comparisons. From ten
 //! thousand numbers on, it takes half the time of a binary search or an Eytzinger layout; with fewer it is about as
-//! fast (`benches/catalog/main.rs`).
+//! fast.
 
 /// The number of entries per node.
 const WIDTH: usize = 8;

@@ -10,12 +10,12 @@
 //! its route starts, and its access counts. A change steps a copy of that engine.
 //!
 //! Any thread can look routes up on the engine directly. For frequent lookups, a [`Reader`] caches the table until it
-//! is replaced. It writes no memory, so the processor can overlap consecutive lookups (`benches/catalog/main.rs`).
+//! is replaced. It writes no memory, so the processor can overlap consecutive lookups.
 //!
 //! # Counting
 //!
 //! Each [`Accessor`] counts in its own array of counters, a *stripe*, with a load and a store, which is several times
-//! as fast as an atomic addition (`benches/catalog/main.rs`). Accessors beyond the number of stripes share one, and add
+//! as fast as an atomic addition. Accessors beyond the number of stripes share one, and add
 //! atomically. A route's load is the sum over all stripes, minus the loads that were reset when a split was impossible.
 //! A route keeps its counts while it is in the table, so accessors that hold an older table lose nothing. A split
 //! discards the route's counts, including late ones. A [`fence`](crate::sync::fence) precedes each sum: of two
