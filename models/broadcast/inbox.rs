@@ -5,12 +5,12 @@
 //! inbox cannot be copied, so a state is a sequence of calls, and each step repeats them on a new inbox.
 
 use std::collections::VecDeque;
-use std::mem;
 use std::num::NonZeroU64;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
+use std::{array, mem};
 
 use concord_broadcast::call::Reason;
 use concord_broadcast::shell::Signal;
@@ -91,6 +91,16 @@ impl Reference {
             Action::Cancel => self.is_cancelled = true,
         }
         None
+    }
+
+    /// Returns the greatest number of tasks that an action, which was just applied, may have woken.
+    fn max_wake_ups(&self, action: Action) -> usize {
+        match action {
+            Action::Cancel => TASKS,
+            // A dropped future hands its wake-up on only if a message still needs one.
+            Action::Drop(_) if self.queue.is_empty() => 0,
+            _ => 1,
+        }
     }
 
     fn receive(&mut self) {
@@ -336,7 +346,7 @@ impl Shell {
         })
     }
 
-    /// Checks that no wake-up is lost. Waking more tasks than necessary is allowed.
+    /// Checks that no wake-up is lost.
     fn check_wake_ups(&self, reference: &Reference) -> Comparison {
         let waiting = (0..TASKS).filter(|task| reference.is_waiting[*task]);
         let (woken, asleep): (Vec<_>, Vec<_>) = waiting.partition(|task| self.is_woken(*task));
@@ -375,7 +385,8 @@ impl Pair for Calls {
 
     const NAME: &str = "broadcast/inbox";
     const STATEMENT: &str = "An inbox returns the messages, losses and ends of a sequential drop-oldest queue. \
-        A waiting task is woken by its signal, by the cancellation, and by a message that no woken task will take.";
+        A waiting task is woken by its signal, by the cancellation, and by a message that no woken task will take. \
+        Only the cancellation wakes several tasks at once.";
     const WITNESS: (&str, &str) = (
         "dropped_beside_a_waiting_task",
         "A future was dropped while a message was pending and another task waited.",
@@ -450,6 +461,7 @@ impl Pair for Calls {
         // With another queue than the reference's, `blocking_take` might never return.
         shell.compare_queue(&self.reference)?;
         self.past.push(action);
+        let was_woken: [bool; TASKS] = array::from_fn(|task| shell.is_woken(task));
         let answer = if story::is_told() {
             shell.apply_told(action, self.keeps_futures)
         } else {
@@ -462,6 +474,12 @@ impl Pair for Calls {
             answer_text
         );
         shell.compare_queue(&self.reference)?;
+        let wake_ups = (0..TASKS).filter(|task| shell.is_woken(*task) && !was_woken[*task]);
+        compare!(
+            "whether the call wakes more tasks than it needs",
+            wake_ups.count() > self.reference.max_wake_ups(action),
+            false
+        );
         shell.check_wake_ups(&self.reference)
     }
 

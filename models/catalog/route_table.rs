@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 use std::ops::Range;
 
-use concord_catalog::{Route, RouteTable};
+use concord_catalog::{Route, RouteState, RouteTable};
 use concord_checker::registry::Precompiled;
 use concord_model_harness::lockstep::{self, Comparison, Pair, SeededBug, compare};
 use concord_model_harness::story;
@@ -35,6 +35,7 @@ enum Action {
     Split(u8),
     Merge(u8),
     Move(u8),
+    Fence(u8),
     Remove(u8),
 }
 
@@ -43,6 +44,7 @@ struct Row {
     start: u8,
     end: u8,
     group: u64,
+    state: RouteState,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -57,8 +59,12 @@ struct Tables {
 
 impl Row {
     const fn new(start: u8, end: u8) -> Self {
-        let group = 1;
-        Self { start, end, group }
+        Self {
+            start,
+            end,
+            group: 1,
+            state: RouteState::Active,
+        }
     }
 
     fn of(route: &Route) -> Self {
@@ -66,6 +72,7 @@ impl Row {
             start: route.start[0],
             end: route.end.as_ref().map_or(UNBOUNDED, |end| end[0]),
             group: route.group,
+            state: route.state,
         }
     }
 
@@ -76,7 +83,11 @@ impl Row {
 
 impl Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} group {}", range(self.start, self.end), self.group)
+        write!(f, "{} group {}", range(self.start, self.end), self.group)?;
+        if self.state != RouteState::Active {
+            write!(f, " {:?}", self.state)?;
+        }
+        Ok(())
     }
 }
 
@@ -98,6 +109,10 @@ impl Tables {
             Action::Split(key) => table.split([key]).ok()?.map(|route| route.id).into(),
             Action::Merge(key) => vec![table.merge([key]).ok()?.id],
             Action::Move(key) => table.set_group([key], 2).ok().map(|_| Vec::new())?,
+            Action::Fence(key) => {
+                table.set_state([key], RouteState::WriteFenced).ok()?;
+                Vec::new()
+            }
             Action::Remove(key) => table.remove([key]).map(|_| Vec::new())?,
         })
     }
@@ -123,7 +138,9 @@ impl Tables {
             Action::Merge(key) => {
                 let left = owner(key - 1)?;
                 let right = owner(key)?;
-                if left == right || rows[left].group != rows[right].group {
+                let is_alike =
+                    rows[left].group == rows[right].group && rows[left].state == rows[right].state;
+                if left == right || !is_alike {
                     return None;
                 }
                 rows[left].end = rows.remove(right).end;
@@ -131,6 +148,10 @@ impl Tables {
             Action::Move(key) => {
                 let at = owner(key)?;
                 rows[at].group = 2;
+            }
+            Action::Fence(key) => {
+                let at = owner(key)?;
+                rows[at].state = RouteState::WriteFenced;
             }
             Action::Remove(key) => _ = rows.remove(owner(key)?),
         }
@@ -155,11 +176,12 @@ impl Pair for Tables {
         seed: |is_rebuilt| *is_rebuilt = true,
     }];
     const SETUPS: &[&str] = &[EMPTY, FULL_LEAF, TWO_LEAVES];
-    const KINDS: &[&str] = &["insert", "split", "merge", "move", "remove"];
+    const KINDS: &[&str] = &["insert", "split", "merge", "move", "fence", "remove"];
     const STEPS: u8 = 3;
     const RESTRICTIONS: &[&str] = &[
         "a key is one byte, and the calls use a few adjacent keys",
         "each new route belongs to group 1, and a route can move only to group 2",
+        "a route is either active or fenced",
     ];
 
     fn new(setup: &str, is_rebuilt: bool) -> Self {
@@ -188,7 +210,13 @@ impl Pair for Tables {
         for start in KEYS {
             let ends = (start + 1..KEYS.end).chain([UNBOUNDED]);
             actions.extend(ends.map(|end| Action::Insert { start, end }));
-            let changes = [Action::Split, Action::Merge, Action::Move, Action::Remove];
+            let changes = [
+                Action::Split,
+                Action::Merge,
+                Action::Move,
+                Action::Fence,
+                Action::Remove,
+            ];
             actions.extend(changes.map(|change| change(start)));
         }
         actions
@@ -200,6 +228,7 @@ impl Pair for Tables {
             Action::Split(_) => "split",
             Action::Merge(_) => "merge",
             Action::Move(_) => "move",
+            Action::Fence(_) => "fence",
             Action::Remove(_) => "remove",
         }
     }
@@ -286,6 +315,7 @@ impl Pair for Tables {
                 "caller moves the route of key {} to group 2",
                 char::from(key)
             ),
+            Action::Fence(key) => format!("caller fences the route of key {}", char::from(key)),
             Action::Remove(key) => format!("caller removes the route of key {}", char::from(key)),
         }
     }

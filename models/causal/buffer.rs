@@ -1,9 +1,9 @@
-//! `causal/buffer`: every short sequence of sends, receipts and restarts on three `CausalBuffer`s.
+//! `causal/buffer`: every short sequence of sends, receipts, discards and restarts on three `CausalBuffer`s.
 
 use std::array;
 use std::collections::BTreeSet;
 
-use concord_causal::{BufferError, CausalBuffer, Node, Stamped};
+use concord_causal::{BufferError, CausalBuffer, MessageId, Node, Stamped};
 use concord_checker::registry::Precompiled;
 use concord_model_harness::lockstep::{self, Comparison, Pair, SeededBug, compare};
 use concord_model_harness::story;
@@ -34,6 +34,7 @@ type Messages = BTreeSet<usize>;
 enum Action {
     Send { member: usize },
     Receive { member: usize, message: usize },
+    Discard { member: usize, message: usize },
     Restart { has_disk: bool },
 }
 
@@ -102,6 +103,11 @@ impl Member {
                     true
                 );
                 self.waiting.remove(refused.payload());
+                compare!(
+                    "whether a waiting message depends on the refused one",
+                    self.awaits(*refused.payload(), sent),
+                    false
+                );
             }
             Err(error) => return Err(format!("a valid message is refused: {error}")),
         }
@@ -118,6 +124,17 @@ impl Member {
             true
         );
         Ok(())
+    }
+
+    fn discard(&mut self, message: usize) {
+        self.buffer.retain_waiting(|it| *it.payload() != message);
+        self.waiting.remove(&message);
+    }
+
+    /// Returns whether `message` is a cause of a waiting message.
+    fn awaits(&self, message: usize, sent: &[Sent]) -> bool {
+        let mut waiting = self.waiting.iter();
+        waiting.any(|it| sent[*it].past.contains(&message))
     }
 
     fn check_reads(&self, name: &str, sent: &[Sent]) -> Comparison {
@@ -152,21 +169,31 @@ impl Member {
         Ok(())
     }
 
-    /// Each message of `peer` that this member lacks must lie in one gap, and each that it has in none.
+    /// A lacking message must lie in one gap if `peer` has it or a waiting message depends on it. All others must lie in none.
     fn check_gaps(&self, name: &str, peer: &Self, sent: &[Sent]) -> Comparison {
         let gaps = self.buffer.gaps(peer.buffer.heads());
         for (message, Sent { stamped, .. }) in sent.iter().enumerate() {
             let is_known = self.delivered.contains(&message) || self.waiting.contains(&message);
-            if is_known || peer.delivered.contains(&message) {
-                let found = gaps.iter().filter(|gap| gap.contains(stamped.id())).count();
-                let subject = || {
-                    format!("the number of times that {name} lists message {message} as missing")
-                };
-                compare!(subject(), found, usize::from(!is_known));
+            let is_needed = peer.delivered.contains(&message) || self.awaits(message, sent);
+            // A member that has neither of two messages with one number may ask for both.
+            if !is_known && !is_needed && shares_number(stamped.id(), sent) {
+                continue;
             }
+            let found = gaps.iter().filter(|gap| gap.contains(stamped.id())).count();
+            compare!(
+                format!("the number of times that {name} lists message {message} as missing"),
+                found,
+                usize::from(is_needed && !is_known)
+            );
         }
         Ok(())
     }
+}
+
+/// Returns whether another incarnation of the sender has used the sequence number of `id`, as it does after a lost disk.
+fn shares_number(id: MessageId, sent: &[Sent]) -> bool {
+    let mut ids = sent.iter().map(|it| it.stamped.id());
+    ids.any(|other| other != id && (other.member, other.seq) == (id.member, id.seq))
 }
 
 impl Pair for Group {
@@ -186,12 +213,11 @@ impl Pair for Group {
         seed: |reuses_incarnation| *reuses_incarnation = true,
     }];
     const SETUPS: &[&str] = &[DELIVERED, IN_FLIGHT, LIMITED];
-    const KINDS: &[&str] = &["send", "receive", "restart"];
+    const KINDS: &[&str] = &["send", "receive", "discard", "restart"];
     const STEPS: u8 = 4;
     const RESTRICTIONS: &[&str] = &[
         "the node c receives messages, but sends none",
         "only the node a restarts or loses its disk, and only once",
-        "the messages that a node lists as missing are compared with only one of its two peers",
     ];
 
     fn new(setup: &str, reuses_incarnation: bool) -> Self {
@@ -219,6 +245,8 @@ impl Pair for Group {
         let mut actions = vec![Action::Send { member: 0 }, Action::Send { member: 1 }];
         for member in 0..NAMES.len() {
             actions.extend((0..self.sent.len()).map(|message| Action::Receive { member, message }));
+            let waiting = self.members[member].waiting.iter();
+            actions.extend(waiting.map(|&message| Action::Discard { member, message }));
         }
         if !self.has_restarted {
             actions.extend([false, true].map(|has_disk| Action::Restart { has_disk }));
@@ -230,6 +258,7 @@ impl Pair for Group {
         match action {
             Action::Send { .. } => "send",
             Action::Receive { .. } => "receive",
+            Action::Discard { .. } => "discard",
             Action::Restart { .. } => "restart",
         }
     }
@@ -266,6 +295,10 @@ impl Pair for Group {
                 );
                 self.members[member].receive(message, &self.sent, self.limit)?;
             }
+            Action::Discard { member, message } => {
+                story::event(MarkKind::Local, &NAMES[member]);
+                self.members[member].discard(message);
+            }
             Action::Restart { has_disk } => {
                 self.has_restarted = true;
                 story::event(
@@ -288,8 +321,9 @@ impl Pair for Group {
         }
         for (index, member) in self.members.iter().enumerate() {
             member.check_reads(NAMES[index], &self.sent)?;
-            let previous = (index + NAMES.len() - 1) % NAMES.len();
-            member.check_gaps(NAMES[index], &self.members[previous], &self.sent)?;
+            for peer in &self.members {
+                member.check_gaps(NAMES[index], peer, &self.sent)?;
+            }
         }
         Ok(())
     }
@@ -314,6 +348,9 @@ impl Pair for Group {
             Action::Send { member } => format!("{} sends a message", NAMES[member]),
             Action::Receive { member, message } => {
                 format!("{} receives message {message}", NAMES[member])
+            }
+            Action::Discard { member, message } => {
+                format!("{} discards the waiting message {message}", NAMES[member])
             }
             Action::Restart { has_disk: true } => "a restarts as incarnation 2".to_owned(),
             Action::Restart { has_disk: false } => "a loses its disk".to_owned(),

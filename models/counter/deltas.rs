@@ -3,7 +3,8 @@
 use std::array;
 
 use concord_checker::registry::Precompiled;
-use concord_counter::{CounterSummary, Direction, Generation, PnCounters, SavedCounters};
+use concord_counter::{CounterDelta, CounterSummary, Direction};
+use concord_counter::{Generation, PnCounters, SavedCounters};
 use concord_model_harness::lockstep::{self, Comparison, Pair, SeededBug, compare};
 use concord_model_harness::story;
 use concord_model_harness::violation::{braced, joined};
@@ -18,9 +19,10 @@ pub fn model() -> Precompiled<impl Checkable> {
 }
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
+/// On a node, `x` and `/x` would be one path. Here, they must be different keys.
 const SUMS: [(&str, Direction); 4] = [
     ("x", Direction::Incr),
-    ("y", Direction::Incr),
+    ("/x", Direction::Incr),
     ("x", Direction::Decr),
     ("z", Direction::Incr),
 ];
@@ -44,13 +46,15 @@ enum Action {
 enum Push {
     Later,
     Delivered,
+    /// A filter removes the increments, and the rest is delivered.
+    Filtered,
     Lost,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Ring {
     replicas: [Replica; NAMES.len()],
-    /// The first replica at the start, until it restarts.
+    /// The first replica after its first count, which it had not yet sent. A restart uses it up.
     backup: Option<Replica>,
     /// The number of [`SUMS`] that the first replica has counted on.
     used_sums: usize,
@@ -93,38 +97,106 @@ impl Replica {
     }
 
     fn sums(&self) -> [u128; SUMS.len()] {
-        SUMS.map(|(key, direction)| self.counters.sum(key, direction))
+        read_sums(&self.counters)
     }
 
     fn expected_sums(&self) -> [u128; SUMS.len()] {
-        array::from_fn(|sum| self.totals.iter().map(|it| u128::from(it[sum])).sum())
+        add_writers(&self.totals)
+    }
+
+    fn check_reads(&self, name: &str) -> Comparison {
+        let expected = self.expected_sums();
+        compare!(
+            format!("the sums of {name}"),
+            self.sums(),
+            expected,
+            sums_text
+        );
+        let [increments, _, decrements, _] = expected;
+        compare!(
+            format!("the difference of x at {name}"),
+            self.counters.difference("x"),
+            increments.cast_signed() - decrements.cast_signed()
+        );
+        // A snapshot also caches the order of the sub-counters, which later merges must keep up to date.
+        compare!(
+            format!("the sums in the snapshot of {name}"),
+            sums_in(&self.counters.snapshot()),
+            expected,
+            sums_text
+        );
+        Ok(())
+    }
+
+    /// A pull must bring all totals of the peer, and must transfer nothing if the two agree.
+    fn check_pull(&self, name: &str, peer: &Self, peer_name: &str) -> Comparison {
+        let mut pulled = self.clone();
+        pulled.pull(peer);
+        let subject = || format!("the sums of {name} if it pulled from {peer_name} now");
+        compare!(subject(), pulled.sums(), pulled.expected_sums(), sums_text);
+        if self.totals == peer.totals {
+            compare!(
+                format!(
+                    "the number of totals that {name} would pull from {peer_name}, which has the same"
+                ),
+                peer.counters.changes_since(&self.summary).len(),
+                0
+            );
+        }
+        Ok(())
     }
 }
 
 impl Ring {
-    fn count(&mut self, node: usize, sum: usize, push: Push) {
+    /// Counts by key, and requires that a handle gives the same result.
+    fn count(&mut self, node: usize, sum: usize) -> Comparison {
         let has_restarted = node == 0 && self.backup.is_none();
         let writer = if has_restarted { RESTARTED } else { node };
         let (key, direction) = SUMS[sum];
         let amount = amount(node, sum);
+        // The handle comes from another replica, which may keep the key in another place.
+        let mut handle = self.replicas[node + 1].counters.handle(key);
         let replica = &mut self.replicas[node];
-        let counted = match direction {
-            Direction::Incr => replica.counters.increment(key, amount),
-            Direction::Decr => replica.counters.decrement(key, amount),
+        let mut twin = replica.counters.clone();
+        let (by_key, by_handle) = match direction {
+            Direction::Incr => (
+                replica.counters.increment(key, amount),
+                handle.increment(&mut twin, amount),
+            ),
+            Direction::Decr => (
+                replica.counters.decrement(key, amount),
+                handle.decrement(&mut twin, amount),
+            ),
         };
-        counted.expect("small amounts do not overflow");
+        by_key.expect("small amounts do not overflow");
         replica.totals[writer][sum] += amount;
         replica.is_changed[writer][sum] = true;
         self.used_sums = self.used_sums.max(sum + 1);
         story::event(MarkKind::Local, &NAMES[node]);
-        if push == Push::Later {
-            return;
-        }
+        compare!(
+            "the result and the counters after the same count through a handle",
+            (by_handle, read_sums(&twin), &twin),
+            (by_key, replica.sums(), &replica.counters)
+        );
+        Ok(())
+    }
 
-        let delta = replica.counters.take_changes();
+    /// Sends the changes of `node` to the next replica, and requires that the delta has exactly these changes.
+    fn push(&mut self, node: usize, push: Push) -> Comparison {
+        if push == Push::Later {
+            return Ok(());
+        }
+        let replica = &mut self.replicas[node];
+        let mut delta = replica.counters.take_changes();
         let is_changed = std::mem::take(&mut replica.is_changed);
+        let passes = |direction| push != Push::Filtered || direction == Direction::Decr;
+        delta.retain(|entry| passes(entry.direction()));
         let changes: Table<u64> = array::from_fn(|writer| {
-            array::from_fn(|sum| replica.totals[writer][sum] * u64::from(is_changed[writer][sum]))
+            array::from_fn(|sum| {
+                let (_, direction) = SUMS[sum];
+                let is_sent = is_changed[writer][sum] && passes(direction);
+                replica.totals[writer][sum] * u64::from(is_sent)
+            })
         });
         if story::is_told() {
             let kind = match push {
@@ -133,11 +205,23 @@ impl Ring {
             };
             story::at_once(kind, &NAMES[node], &NAMES[node + 1], &totals_text(&changes));
         }
-        if push == Push::Delivered {
+        if push != Push::Lost {
             let next = &mut self.replicas[node + 1];
             next.counters.merge(&delta);
             next.raise(&changes);
         }
+        compare!(
+            "the sums in the delta",
+            sums_in(&delta),
+            add_writers(&changes),
+            sums_text
+        );
+        compare!(
+            "the delta after it is rebuilt from its entries",
+            CounterDelta::from_iter(&delta),
+            delta
+        );
+        Ok(())
     }
 
     fn restart(&mut self, has_backup: bool) {
@@ -155,6 +239,22 @@ impl Ring {
             Replica::new(0, if self.reuses_generation { 1 } else { 2 })
         };
     }
+}
+
+fn read_sums(counters: &PnCounters) -> [u128; SUMS.len()] {
+    SUMS.map(|(key, direction)| counters.sum(key, direction))
+}
+
+/// Returns the sums that a new replica reads after it has merged `delta`.
+fn sums_in(delta: &CounterDelta) -> [u128; SUMS.len()] {
+    let mut reader = PnCounters::new("reader", Generation([1; 16]));
+    reader.merge(delta);
+    read_sums(&reader)
+}
+
+/// Adds up the totals of all writers, for each of the [`SUMS`].
+fn add_writers(totals: &Table<u64>) -> [u128; SUMS.len()] {
+    array::from_fn(|sum| totals.iter().map(|it| u128::from(it[sum])).sum())
 }
 
 /// Describes each of the [`SUMS`] that is not 0, such as `x: +2`.
@@ -186,7 +286,7 @@ impl Pair for Ring {
 
     const NAME: &str = "counter/deltas";
     const STATEMENT: &str = "A replica reads the sum of the greatest totals that have reached it. \
-        Whatever deltas were lost, one pull brings it all totals of its peer.";
+        Whatever deltas were lost, one pull brings it all totals of its peer, and nothing if the two agree.";
     const WITNESS: (&str, &str) = (
         "count_behind_a_lost_one",
         "A replica has a later count of a writer, and lacks an earlier one.",
@@ -213,17 +313,23 @@ impl Pair for Ring {
             used_sums: 0,
             reuses_generation,
         };
-        ring.count(0, 0, Push::Delivered);
+        ring.count(0, 0).expect("the first count is exact");
         ring.backup = Some(ring.replicas[0].clone());
+        ring.push(0, Push::Delivered)
+            .expect("the first delta is exact");
         ring
     }
 
     fn actions(&self) -> Vec<Action> {
         let mut actions = Vec::new();
         // Unused sums hardly differ, so only the first of them is counted on.
-        for sum in 0..SUMS.len().min(self.used_sums + 1) {
-            let pushes = [Push::Later, Push::Delivered, Push::Lost];
-            actions.extend(pushes.map(|push| Action::Count { node: 0, sum, push }));
+        for (sum, (_, direction)) in SUMS.into_iter().enumerate().take(self.used_sums + 1) {
+            let count = |push| Action::Count { node: 0, sum, push };
+            actions.extend([Push::Later, Push::Delivered, Push::Lost].map(count));
+            // Without a decrement, a filtered delta is as empty as a lost one.
+            if direction == Direction::Decr {
+                actions.push(count(Push::Filtered));
+            }
         }
         actions.push(Action::Count {
             node: 1,
@@ -247,7 +353,10 @@ impl Pair for Ring {
 
     fn step(&mut self, action: Action) -> Comparison {
         match action {
-            Action::Count { node, sum, push } => self.count(node, sum, push),
+            Action::Count { node, sum, push } => {
+                self.count(node, sum)?;
+                self.push(node, push)?;
+            }
             Action::Pull { from, to } => {
                 story::at_once(MarkKind::Message, &NAMES[to], &NAMES[from], &"summary");
                 story::at_once(
@@ -264,19 +373,9 @@ impl Pair for Ring {
         for (node, name) in NAMES.iter().enumerate() {
             let replica = &mut self.replicas[node];
             replica.summary = replica.counters.summary();
-            let subject = || format!("the sums of {name}");
-            compare!(
-                subject(),
-                replica.sums(),
-                replica.expected_sums(),
-                sums_text
-            );
-
-            let mut pulled = replica.clone();
+            replica.check_reads(name)?;
             let peer = (node + NAMES.len() - 1) % NAMES.len();
-            pulled.pull(&self.replicas[peer]);
-            let subject = || format!("the sums of {name} if it pulled from {} now", NAMES[peer]);
-            compare!(subject(), pulled.sums(), pulled.expected_sums(), sums_text);
+            self.replicas[node].check_pull(name, &self.replicas[peer], NAMES[peer])?;
         }
         Ok(())
     }
@@ -296,6 +395,9 @@ impl Pair for Ring {
                 let changes = match push {
                     Push::Later => String::new(),
                     Push::Delivered => format!(", and {} merges its changes", NAMES[node + 1]),
+                    Push::Filtered => {
+                        format!(", and {} merges only its decrements", NAMES[node + 1])
+                    }
                     Push::Lost => ", and its changes are lost".to_owned(),
                 };
                 let amount = amount(node, sum);

@@ -1,6 +1,7 @@
 //! Every sequence of operations on two interval sets with different lower limits, beside one bit for each span of numbers.
 
 use std::fmt::{self, Display};
+use std::ops::RangeInclusive;
 
 use concord_checker::cluster::letter;
 use concord_checker::registry::Precompiled;
@@ -218,7 +219,66 @@ impl Checked {
                 show_gap(expected)
             );
         }
+        for (index, (from, _)) in SPANS.into_iter().enumerate() {
+            for (_, to) in &SPANS[index..] {
+                self.check_range(from, *to)?;
+            }
+        }
         Ok(())
+    }
+
+    /// Checks each method that takes the range `from..=to`, which consists of whole spans.
+    fn check_range(&self, from: u64, to: u64) -> Result<(), Violation> {
+        let set = &self.set;
+        let is_inside = |(first, last): (u64, u64)| from <= first && last <= to;
+        let held = self.ranges_where(|span, is_held| is_held && is_inside(span));
+        let missing =
+            self.ranges_where(|span, is_held| !is_held && is_inside(span) && span.0 >= self.limit);
+        let outside = self.ranges_where(|span, is_held| is_held && !is_inside(span));
+        let size_outside: u128 = outside
+            .iter()
+            .map(|it| u128::from(it.end() - it.start()) + 1)
+            .sum();
+
+        let range_as_set = IntervalSet::from_iter([from..=to]);
+        let mut rest = set.clone();
+        rest.remove(from..=to);
+        for (method, is_exact) in [
+            (
+                "contains_range",
+                set.contains_range(from..=to) == (held == [from..=to]),
+            ),
+            ("overlaps", set.overlaps(from..=to) != held.is_empty()),
+            ("gaps", set.gaps(from..=to).eq(missing)),
+            ("intersection", set.intersection(&range_as_set).eq(held)),
+            (
+                "remove",
+                rest.len() == size_outside && rest.iter().eq(outside),
+            ),
+        ] {
+            require!(
+                EXACT,
+                is_exact,
+                "`{method}` of the set {set:?} has a wrong result for {from}..={to}"
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns the spans that `is_wanted` accepts, given whether each is held. Adjacent ones become one range.
+    fn ranges_where(
+        &self,
+        is_wanted: impl Fn((u64, u64), bool) -> bool,
+    ) -> Vec<RangeInclusive<u64>> {
+        let mut ranges: Vec<RangeInclusive<u64>> = Vec::new();
+        for ((from, to), _) in self
+            .spans()
+            .filter(|&(span, is_held)| is_wanted(span, is_held))
+        {
+            let adjacent = ranges.pop_if(|last| last.end() + 1 == from);
+            ranges.push(adjacent.map_or(from, |last| *last.start())..=to);
+        }
+        ranges
     }
 }
 
