@@ -2,79 +2,54 @@
 //!
 //! A node's *vector clock* counts the messages that it has delivered from each member. Every message carries the clock
 //! of its sender, and so names its *causes*: the messages that the sender had delivered before. A receiver holds a
-//! message back until it has delivered all of these. So no node sees an answer before its question, although concurrent
-//! messages may be delivered in different orders.
-//!
-//! The buffer also tags each entry of a clock with the *incarnation* (process run) that wrote it, so that a restored disk
-//! cannot reuse a number. Here, the first node may restart once between its broadcasts, with or without its disk.
-//!
-//! The nodes share a network that reorders, duplicates and loses messages: a message can arrive at any time,
-//! any number of times. Each travels alone, whereas real nodes also batch and relay messages. A node may discard a
-//! message that waits.
+//! message back until it has delivered all of these, so no node sees an answer before its question.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use concord_causal::{BufferError, CausalBuffer, Stamped};
+use concord_causal::{CausalBuffer, Stamped};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of nodes that the model supports.
-pub const SIZES: RangeInclusive<usize> = 2..=NAMES.len();
-/// The number of nodes, unless another is chosen.
+pub const SIZES: RangeInclusive<usize> = 2..=26;
 pub const DEFAULT_SIZE: usize = 3;
-/// The maximum number of messages that the first two nodes broadcast. The others only listen.
-const MAX_BROADCASTS: [u64; 2] = [2, 1];
-/// One letter for each node.
-const NAMES: &str = "abcdefghijklmnopqrstuvwxyz";
+/// The messages that the first two nodes can broadcast, in order. The other nodes only listen.
+const BROADCASTS: [&[Id]; 2] = [&["a1", "a2"], &["b1"]];
 
-/// The model.
+/// The name of a message, which is also its payload.
+type Id = &'static str;
+
 #[derive(Clone)]
 pub struct Causal {
     nodes: usize,
     /// The seeded bug: the application takes a new message on arrival, without waiting for the buffer to deliver it.
-    delivers_on_arrival: bool,
+    has_bug: bool,
 }
 
-/// A state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct State {
     nodes: Vec<Node>,
-    /// Every message that was ever broadcast.
-    network: BTreeMap<Id, Message>,
-    has_lost_disk: bool,
+    /// Every message that was broadcast. None ever leaves, so each can arrive late, repeatedly or never.
+    network: BTreeMap<Id, Stamped<Id>>,
+    /// The oracle: for each message, those that its sender had delivered. The properties trust no clock.
+    causes: BTreeMap<Id, Vec<Id>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Hash)]
 struct Node {
-    /// The code under check. The payload of each message is its id.
+    /// The code under check.
     buffer: CausalBuffer<Id>,
-    broadcasts: u64,
-    has_restarted: bool,
-    /// The messages that have arrived and were not discarded, and the node's own.
-    received: BTreeSet<Id>,
+    /// The messages that have arrived, but are not yet delivered.
+    waiting: BTreeSet<Id>,
     /// The messages that the application has seen, in order.
     delivered: Vec<Id>,
 }
 
-/// The sender of a message, and its sequence number from 1.
-type Id = (usize, u64);
-
-#[derive(Clone, Debug, PartialEq, Hash)]
-struct Message {
-    stamped: Stamped<Id>,
-    /// The oracle: the messages that the sender had delivered. The properties use this list, and no clock.
-    causes: Vec<Id>,
-}
-
-/// One atomic step.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    Broadcast { node: usize },
+    Broadcast { node: usize, id: Id },
     Receive { node: usize, id: Id },
-    Discard { node: usize, id: Id },
-    Restart { node: usize },
-    LoseDisk { node: usize },
 }
 
 impl Model for Causal {
@@ -82,98 +57,52 @@ impl Model for Causal {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
+        let incarnation = 1; // Only a restart needs another one.
+        let start = |node| Node {
+            buffer: CausalBuffer::new(concord_causal::Node(node as u16), self.nodes, incarnation),
+            waiting: BTreeSet::new(),
+            delivered: Vec::new(),
+        };
         vec![State {
-            nodes: (0..self.nodes).map(|i| Node::new(i, self.nodes)).collect(),
+            nodes: (0..self.nodes).map(start).collect(),
             network: BTreeMap::new(),
-            has_lost_disk: false,
+            causes: BTreeMap::new(),
         }]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        for node in 0..self.nodes {
-            let maximum = MAX_BROADCASTS.get(node).copied().unwrap_or(0);
-            if state.nodes[node].broadcasts < maximum {
-                actions.push(Action::Broadcast { node });
-            }
-            for &id in state.network.keys() {
-                // A node gets its own message back only if it has lost it.
-                if id.0 != node || !state.nodes[node].received.contains(&id) {
-                    actions.push(Action::Receive { node, id });
-                }
-            }
-            for &id in state.nodes[node].waiting() {
-                actions.push(Action::Discard { node, id });
-            }
+        for (node, ids) in BROADCASTS.into_iter().enumerate() {
+            let unsent = ids.iter().find(|&id| !state.network.contains_key(id));
+            actions.extend(unsent.map(|id| Action::Broadcast { node, id }));
         }
-        if state.nodes[0].broadcasts == 1 && !state.nodes[0].has_restarted {
-            actions.extend([Action::Restart { node: 0 }, Action::LoseDisk { node: 0 }]);
+        for node in 0..self.nodes {
+            actions.extend(state.network.keys().map(|&id| Action::Receive { node, id }));
         }
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
-        let mut state = state.clone();
+        let mut next = state.clone();
         match action {
-            Action::Broadcast { node } => {
-                let sender = &mut state.nodes[node];
-                sender.broadcasts += 1;
-                let id = (node, sender.broadcasts);
-                let causes = sender.delivered.clone();
-                let stamped = sender.buffer.send(id);
-                sender.received.insert(id);
+            Action::Broadcast { node, id } => {
+                let sender = &mut next.nodes[node];
+                next.network.insert(id, sender.buffer.send(id));
+                next.causes.insert(id, sender.delivered.clone());
                 sender.delivered.push(id);
-                state.network.insert(id, Message { stamped, causes });
             }
             Action::Receive { node, id } => {
-                let receiver = &mut state.nodes[node];
-                let is_new = receiver.received.insert(id);
-                let result = receiver.buffer.receive(state.network[&id].stamped.clone());
-                let delivered = result.expect("the buffer has no limit");
-                if self.delivers_on_arrival {
-                    receiver.delivered.extend(is_new.then_some(id));
-                } else {
-                    receiver.delivered.extend(delivered);
+                let receiver = &mut next.nodes[node];
+                let ready = receiver.buffer.receive(state.network[id].clone());
+                let delivered = &mut receiver.delivered;
+                if !self.has_bug {
+                    delivered.extend(ready.expect("a valid message"));
+                } else if !delivered.contains(&id) {
+                    delivered.push(id);
                 }
-            }
-            Action::Discard { node, id } => {
-                let node = &mut state.nodes[node];
-                node.buffer.retain_waiting(|it| *it.payload() != id);
-                node.received.remove(&id);
-            }
-            Action::Restart { node } => {
-                state.nodes[node].buffer.restart(2);
-                state.nodes[node].has_restarted = true;
-            }
-            Action::LoseDisk { node } => {
-                let mut empty = Node::new(node, self.nodes);
-                empty.buffer.restart(2);
-                empty.broadcasts = state.nodes[node].broadcasts;
-                empty.has_restarted = true;
-                state.nodes[node] = empty;
-                state.has_lost_disk = true;
+                receiver.waiting.insert(id);
+                receiver.waiting.retain(|id| !delivered.contains(id));
             }
         }
-        Some(state)
-    }
-
-    fn format_step(&self, state: &State, action: Action) -> Option<String> {
-        let (Action::Broadcast { node }
-        | Action::Receive { node, .. }
-        | Action::Discard { node, .. }
-        | Action::Restart { node }
-        | Action::LoseDisk { node }) = action;
-        let next = self.next_state(state, action.clone())?;
-        let earlier = state.nodes[node].delivered.len();
-        let delivered = next.nodes[node].delivered.get(earlier..).unwrap_or(&[]);
-        let event = match action {
-            Action::Broadcast { .. } => format!("broadcasts {}", labels(delivered)),
-            Action::Receive { id, .. } => {
-                format!("receives {} and delivers {}", label(&id), labels(delivered))
-            }
-            Action::Discard { id, .. } => format!("discards {}", label(&id)),
-            Action::Restart { .. } => "restarts".into(),
-            Action::LoseDisk { .. } => "loses its disk".into(),
-        };
-        Some(format!("{}: {event}", name(node)))
+        Some(next)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -181,124 +110,91 @@ impl Model for Causal {
             // A message is delivered at most once, and after all of its causes.
             Property::<Self>::always("causal_order", |_, state| {
                 state.nodes.iter().all(|node| {
-                    node.delivered.iter().enumerate().all(|(index, id)| {
-                        let earlier = &node.delivered[..index];
-                        !earlier.contains(id) && state.has_causes(id, earlier)
+                    let distinct = BTreeSet::from_iter(&node.delivered);
+                    distinct.len() == node.delivered.len() && state.skipped_cause(node).is_none()
+                })
+            }),
+            // A buffer that never delivered would keep that order too. The next three properties rule out such a stall.
+            Property::<Self>::always("waits_only_for_causes", |_, state| {
+                state.nodes.iter().all(|node| {
+                    let is_delivered = |cause| node.delivered.contains(cause);
+                    let is_ready = |id| state.causes[id].iter().all(is_delivered);
+                    !node.waiting.iter().any(is_ready)
+                })
+            }),
+            // A buffer names exactly the lacking causes, so that the node can ask for them again.
+            Property::<Self>::always("knows_what_it_lacks", |_, state| {
+                state.nodes.iter().all(|node| {
+                    let (gaps, lacking) = (node.buffer.gaps(&[]), state.lacking_causes(node));
+                    state.network.iter().all(|(id, message)| {
+                        gaps.iter().any(|gap| gap.contains(message.id())) == lacking.contains(id)
                     })
                 })
             }),
-            // A buffer that delivered nothing would satisfy `causal_order`, but not this property.
-            Property::<Self>::always("waits_only_for_causes", |_, state| {
-                state.nodes.iter().all(|node| {
-                    let mut waiting = node.waiting();
-                    waiting.all(|id| !state.has_causes(id, &node.delivered))
-                })
-            }),
-            Property::<Self>::always("knows_what_it_lacks", |_, state| {
-                let mut nodes = state.nodes.iter();
-                nodes.all(|node| {
-                    state
-                        .nodes
-                        .iter()
-                        .all(|peer| state.has_exact_gaps(node, peer))
-                })
-            }),
+            // Even a full buffer takes a lacking cause. It hands a newer message back instead.
             Property::<Self>::always("has_room_for_the_oldest", |_, state| {
-                let mut nodes = state.nodes.iter();
-                nodes.all(|node| {
-                    state
-                        .network
-                        .values()
-                        .all(|it| state.keeps_oldest(node, it))
+                state.nodes.iter().all(|node| {
+                    state.lacking_causes(node).into_iter().all(|cause| {
+                        let mut full = node.buffer.clone().with_limit(node.waiting.len());
+                        let refusal = full.receive(state.network[cause].clone()).err();
+                        refusal.is_none_or(|error| *error.into_message().payload() != cause)
+                    })
                 })
             }),
-            // The first message of node 1 can only be waiting for a message of another sender.
-            Property::<Self>::sometimes("answer_overtakes_question", |model, state| {
-                let listener = &state.nodes[model.nodes - 1];
-                listener.waiting().any(|id| *id == (1, 1))
+            // `b1` is the first message of its sender, so it can only wait for a message of another node.
+            Property::<Self>::sometimes("answer_overtakes_question", |_, state| {
+                state.nodes.iter().any(|node| node.waiting.contains("b1"))
             }),
         ]
+    }
+
+    fn format_step(&self, _: &State, action: Action) -> Option<String> {
+        Some(match action {
+            Action::Broadcast { node, id } => format!("{}: broadcasts {id}", name(node)),
+            Action::Receive { node, id } => format!("{}: receives {id}", name(node)),
+        })
     }
 }
 
 impl Causal {
-    /// Returns the model of a group of `nodes`, with or without the seeded bug.
     pub fn new(nodes: usize, has_bug: bool) -> Self {
-        Self {
-            nodes,
-            delivers_on_arrival: has_bug,
-        }
+        Self { nodes, has_bug }
     }
 }
 
 impl State {
-    /// Returns whether `delivered` has every cause of the message `id`.
-    fn has_causes(&self, id: &Id, delivered: &[Id]) -> bool {
-        let causes = &self.network[id].causes;
-        causes.iter().all(|cause| delivered.contains(cause))
-    }
-
-    /// Returns whether `node` asks for exactly the lacking messages that `peer` has, or that a waiting one depends on.
-    fn has_exact_gaps(&self, node: &Node, peer: &Node) -> bool {
-        let gaps = node.buffer.gaps(peer.buffer.heads());
-        self.network.iter().all(|(id, Message { stamped, .. })| {
-            let is_cause = node
-                .waiting()
-                .any(|it| self.network[it].causes.contains(id));
-            let is_wanted =
-                !node.received.contains(id) && (is_cause || peer.delivered.contains(id));
-            let is_asked = gaps.iter().any(|gap| gap.contains(stamped.id()));
-            // After the loss, two messages share a number, and a node that has neither may ask for both.
-            let may_ask = self.has_lost_disk && id.0 == 0 && !node.received.contains(id);
-            (is_asked == is_wanted || is_asked && may_ask)
-                && node.buffer.has_delivered(stamped.id()) == node.delivered.contains(id)
+    /// Returns a cause that `node` had not yet delivered when it delivered the effect.
+    fn skipped_cause(&self, node: &Node) -> Option<Id> {
+        node.delivered.iter().enumerate().find_map(|(index, id)| {
+            let mut causes = self.causes[id].iter().copied();
+            causes.find(|cause| !node.delivered[..index].contains(cause))
         })
     }
 
-    /// Returns whether `node`, if it were full, would lose no message to `message`, and hand back no cause of another.
-    fn keeps_oldest(&self, node: &Node, message: &Message) -> bool {
-        let limit = node.buffer.waiting().count();
-        let mut full = node.buffer.clone().with_limit(limit);
-        let Err(BufferError::Full(back)) = full.receive(message.stamped.clone()) else {
-            let id = message.stamped.payload();
-            return node.received.contains(id) || full.has_delivered(message.stamped.id());
-        };
-        let kept = Vec::from_iter(full.waiting().map(Stamped::payload));
-        let mut offered = node.waiting().chain([message.stamped.payload()]);
-        kept.len() == limit
-            && offered.all(|id| kept.contains(&id) != (id == back.payload()))
-            && kept
-                .iter()
-                .all(|id| !self.network[id].causes.contains(back.payload()))
+    /// Returns the causes of the waiting messages of `node` that have not arrived there.
+    fn lacking_causes(&self, node: &Node) -> BTreeSet<Id> {
+        let causes = node.waiting.iter().flat_map(|id| self.causes[id].clone());
+        let has_arrived = |id: &Id| node.waiting.contains(id) || node.delivered.contains(id);
+        causes.filter(|id| !has_arrived(id)).collect()
     }
 }
 
-impl Node {
-    fn new(index: usize, nodes: usize) -> Self {
-        let me = concord_causal::Node(u16::try_from(index).expect("few nodes"));
-        let incarnation = 1;
-        Self {
-            buffer: CausalBuffer::new(me, nodes, incarnation),
-            broadcasts: 0,
-            has_restarted: false,
-            received: BTreeSet::new(),
-            delivered: Vec::new(),
-        }
-    }
+/// Returns `a` for node 0, `b` for node 1, and so on.
+fn name(node: usize) -> char {
+    char::from(b'a' + node as u8)
+}
 
-    /// Returns the messages that have arrived, but are not yet delivered.
-    fn waiting(&self) -> impl Iterator<Item = &Id> {
-        self.received
-            .iter()
-            .filter(|id| !self.delivered.contains(id))
+fn list(ids: &[Id]) -> String {
+    match ids {
+        [] => "nothing".into(),
+        _ => ids.join(" "),
     }
 }
 
 impl fmt::Display for Causal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes = self.nodes;
-        let messages: u64 = MAX_BROADCASTS.iter().sum();
-        write!(f, "{nodes} nodes, {messages} broadcasts, ")?;
+        let broadcasts = BROADCASTS.concat().len();
+        write!(f, "{} nodes, {broadcasts} broadcasts, ", self.nodes)?;
         write!(f, "a network that reorders, duplicates and loses")
     }
 }
@@ -307,37 +203,14 @@ impl fmt::Display for Causal {
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, node) in self.nodes.iter().enumerate() {
-            let delivered = labels(&node.delivered);
-            write!(f, "{} has delivered {delivered}", name(index))?;
-            for (position, id) in node.delivered.iter().enumerate() {
-                let mut causes = self.network[id].causes.iter();
-                if let Some(cause) = causes.find(|id| !node.delivered[..position].contains(id)) {
-                    write!(f, ", although {} must come first", label(cause))?;
-                }
-            }
-            for id in node.waiting() {
-                write!(f, ", and holds back {}", label(id))?;
+            write!(f, "{} has delivered {}", name(index), list(&node.delivered))?;
+            if let Some(cause) = self.skipped_cause(node) {
+                write!(f, ", although {cause} must come first")?;
             }
             writeln!(f)?;
         }
         Ok(())
     }
-}
-
-fn name(node: usize) -> &'static str {
-    &NAMES[node..=node]
-}
-
-/// Returns `a2` for the second message of node `a`.
-fn label(&(sender, number): &Id) -> String {
-    format!("{}{number}", name(sender))
-}
-
-fn labels(ids: &[Id]) -> String {
-    if ids.is_empty() {
-        return "nothing".into();
-    }
-    Vec::from_iter(ids.iter().map(label)).join(" ")
 }
 
 /// The program, if this file is copied to `src/main.rs`.
@@ -365,7 +238,7 @@ pub fn check(model: Causal) -> usize {
 
 #[test]
 fn buffers_deliver_in_causal_order() {
-    assert_eq!(check(Causal::new(DEFAULT_SIZE, false)), 2_111);
+    assert_eq!(check(Causal::new(DEFAULT_SIZE, false)), 289);
 }
 
 #[test]

@@ -56,7 +56,7 @@ pub(crate) static SUBJECTS: [Subject; 5] = [
         unit: "clients",
         sizes: catalog::SIZES,
         default_size: catalog::DEFAULT_SIZE,
-        bug: "a change chooses its timestamp before it writes",
+        bug: "a client chooses its timestamp before it writes",
         broken_property: "no_lost_change",
         model: |size, has_bug| Box::new(catalog::Catalog::new(size, has_bug)),
     },

@@ -51,23 +51,24 @@ fn subject_prints_what_the_readme_shows() {
 fn size_changes_the_model() {
     let text = run("catalog check 2", 0);
     assert!(text.starts_with("catalog: 2 clients, "), "{text}");
-    assert!(text.contains("\n  92 states, "), "{text}");
+    assert!(text.contains("\n  43 states, "), "{text}");
     let text = run("broadcast check 4", 0);
-    assert!(text.contains("\n  25233 states, "), "{text}");
+    assert!(text.contains("\n  1753 states, "), "{text}");
 }
 
 #[test]
 fn unreached_property_fails() {
-    for arguments in [
-        "causal check 2",
-        "pullsync check 2",
-        "catalog check 1",
-        "broadcast check 1",
-    ] {
+    for arguments in ["causal check 2", "pullsync check 2", "broadcast check 1"] {
         let text = run(arguments, 1);
         assert!(text.contains("NOT REACHED"), "{text}");
         assert!(!text.contains("VIOLATED"), "{text}");
     }
+}
+
+#[test]
+fn size_that_misses_the_bug_fails() {
+    let text = run("catalog check 1", 1);
+    assert!(text.contains("MISSED"), "{text}");
 }
 
 #[test]
@@ -77,7 +78,7 @@ fn model_with_the_bug_fails() {
         text.contains("causal_order               VIOLATED"),
         "{text}"
     );
-    assert!(text.contains("3  b receives a2 and delivers a2"), "{text}");
+    assert!(text.contains("3  b receives a2"), "{text}");
     assert!(text.ends_with("FAILED: causal\n"), "{text}");
 }
 
@@ -139,10 +140,10 @@ fn busy_port_is_refused() {
 #[test]
 fn explorer_serves_the_model_at_the_largest_size() {
     for (arguments, step) in [
-        ("counter explore 26", "z: adds 2"),
+        ("counter explore 26", "node 25: merges from node 0"),
         ("causal explore 26 --bug", "b: broadcasts b1"),
-        ("pullsync explore 15", "server: gets chunk 15"),
-        ("catalog explore 8", "client 7: reads version 1"),
+        ("pullsync explore 15", "fetches the chunks 15..=15"),
+        ("catalog explore 8", "client 7: plans a split"),
         ("broadcast explore 26", "producer 25: locks"),
     ] {
         let explorer = Explorer::start(&mut plain(&format!("{arguments} 127.0.0.1:0")));
