@@ -4,7 +4,6 @@
 
 mod codec;
 mod durable;
-mod engine;
 mod fuzz;
 mod index;
 mod route_table;

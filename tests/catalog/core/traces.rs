@@ -3,9 +3,6 @@
 mod codes;
 mod defects;
 mod forms;
-mod hazards;
-mod limits;
-mod nodes;
 mod recorded;
 mod scenario;
 

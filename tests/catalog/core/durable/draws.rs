@@ -9,13 +9,6 @@ use proptest::sample::Index;
 
 use crate::unless_zero;
 
-/// A random operation on a catalog.
-#[derive(Clone, Debug)]
-pub(super) enum Draw {
-    Save(Table),
-    Split { at: Index, key: String },
-}
-
 /// A recipe for a desired table, relative to the current one.
 #[derive(Clone, Debug)]
 pub(super) struct Table {
@@ -89,13 +82,6 @@ impl Cell {
             ..Route::new(id, start, end.map(Bytes::from), self.group)
         }
     }
-}
-
-pub(super) fn draw() -> impl Strategy<Value = Draw> {
-    prop_oneof![
-        6 => table().prop_map(Draw::Save),
-        3 => (any::<Index>(), key()).prop_map(|(at, key)| Draw::Split { at, key }),
-    ]
 }
 
 pub(super) fn table() -> impl Strategy<Value = Table> {

@@ -1,8 +1,8 @@
-//! Tests the upstream hazards that revision 2 keeps (spec 14.2). H17 cannot be shown with one store.
+//! Tests the upstream hazards that revision 2 keeps and that no model shows (spec 14.2).
 
 use concord_catalog::codec::encode_route;
 use concord_catalog::durable::next_route_id;
-use concord_catalog::{Engine, Error, RouteState, Store, keys};
+use concord_catalog::{Engine, Error, Store, keys};
 
 use super::world::{A, B, LEVEL_1, LEVEL_2, World, code, routes};
 use crate::{splitting_at, with_default_route};
@@ -110,49 +110,6 @@ fn compaction_past_the_newest_commit_stops_the_catalog() {
     assert_eq!(world.sync(A), Err(compacted()));
     world.put_at("user", "x", 6);
     assert_eq!(world.save(1, "1:[,~)->2").unwrap().commit_ts, 7);
-}
-
-/// Covers hazard H13 of the specification.
-#[test]
-fn a_migrating_route_is_split() {
-    let mut world = World::saved(LEVEL_1, "1:[,~)->1*2");
-    let split = world.split(1, 1, "m").unwrap();
-    assert_eq!(
-        [split.left.state, split.right.state],
-        [RouteState::MigratingSource; 2]
-    );
-}
-
-/// Covers hazard H14 of the specification.
-#[test]
-fn identity_and_lineage_are_unchecked() {
-    let mut world = World::saved(LEVEL_1, "1:[,m)->1 2:[m,~)->2");
-    world.save(1, "2:[,c)->9*3^77 1:[x,~)->4^1").unwrap();
-    assert_eq!(world.durable(), (2, "2:[,c)->9*3^77 1:[x,~)->4^1".into()));
-}
-
-/// Covers hazard H15 of the specification.
-#[test]
-fn a_durable_split_may_be_reported_as_failed() {
-    let mut world = World::saved(LEVEL_1, "1:[,m)->1");
-    // A foreign record makes the table overlap, which a split does not check.
-    world.put_routes("2:[g,~)->1");
-    assert_eq!(
-        code(world.split(1, 1, "c")),
-        "engine_snapshot_route_overlap"
-    );
-    assert_eq!(world.durable().0, 2);
-    assert_eq!(world.engine(A).0, 0);
-}
-
-/// Covers hazard H16 of the specification.
-#[test]
-fn permanent_error_recurs_on_every_sync() {
-    let mut world = World::saved(LEVEL_1, "1:[,~)->1");
-    world.put(keys::VERSION, "broken");
-    for _ in 0..3 {
-        assert_eq!(code(world.sync(A)), "catalog_invalid_version_record");
-    }
 }
 
 /// Covers hazard H18 of the specification.

@@ -1,12 +1,9 @@
-//! Tests the durable catalog: reads, saves, splits, deltas, bootstrap and syncs, alone and when interrupted.
+//! Tests the durable catalog's orders of errors, costs and documented hazards. The model `catalog/sequences` compares
+//! its other behavior with a reference.
 
-mod bootstrap;
-mod crashes;
-mod defects;
 mod deltas;
 mod draws;
 mod events;
-mod failures;
 mod growth;
 mod hazards;
 mod reads;

@@ -6,17 +6,7 @@ use bytes::Bytes;
 use concord_catalog::task::Call;
 use concord_catalog::{Engine, EngineOptions, Level, Route, Settings, Store, Task};
 
-use super::watched::{Watch, Watched};
-
-/// Counts the pairs that are read.
-#[derive(Default)]
-struct Read(Cell<usize>);
-
-impl Watch for Read {
-    fn reads(&self, pairs: usize) {
-        self.0.set(self.0.get() + pairs);
-    }
-}
+use super::watched::Watched;
 
 pub(super) fn key(number: u64) -> Bytes {
     Bytes::copy_from_slice(&(2 * number).to_be_bytes())
@@ -32,8 +22,8 @@ pub(super) fn table(count: u64) -> Vec<Route> {
 /// Returns the number of pairs that each split reads when two nodes alternately split a table of `count` routes.
 fn read_by_splits<S: Store>(store: S, count: u64, level: Level) -> Vec<usize> {
     let settings = Settings::strict(level);
-    let watch = Read::default();
-    let mut store = Watched { store, watch };
+    let reads = Cell::new(0);
+    let mut store = Watched { store, reads };
     let options = EngineOptions {
         default_route: true,
         ..EngineOptions::default()
@@ -45,7 +35,7 @@ fn read_by_splits<S: Store>(store: S, count: u64, level: Level) -> Vec<usize> {
     };
     Task::run(save, &mut store, &mut engines[0], &settings).unwrap();
     let splits = (1..12).map(|version| {
-        store.watch.0.set(0);
+        store.reads.set(0);
         let engine = &mut engines[version as usize % 2];
         let route_id = 3 * version;
         let key = [&key(route_id)[..], b"m"].concat().into();
@@ -56,7 +46,7 @@ fn read_by_splits<S: Store>(store: S, count: u64, level: Level) -> Vec<usize> {
         };
         Task::run(split, &mut store, engine, &settings).unwrap();
         engine.record_access(&[1]);
-        store.watch.0.get()
+        store.reads.get()
     });
     splits.collect()
 }

@@ -1,4 +1,5 @@
-//! Tests that every error code of spec 15.8 can occur, and that no other code exists.
+//! Tests that every error code of spec 15.8 can occur, and that no other code exists. A step that breaks several rules
+//! shows which error comes first.
 
 use std::collections::BTreeSet;
 
@@ -131,6 +132,8 @@ const AT_1: &str = r#"
     a apply_snapshot version=4 routes=[<1:..*=1>,<2:a..*=1>] ! engine_snapshot_route_order
     a apply_snapshot version=4 routes=[<1:a..b=1>,<2:a..b=1>] ! engine_snapshot_route_order
     a apply_snapshot version=4 routes=[<1:a..c=1>,<2:b..c=1>] ! engine_snapshot_route_overlap
+    a apply_snapshot version=4 routes=[<1:a..c=1>,<2:b..d=1>,<1:x..z=1>] ! engine_snapshot_duplicate_id
+    a apply_snapshot version=4 routes=[<3:d..e=1>,<2:b..*=1>,<1:a..c=1>] ! engine_snapshot_route_overlap
     a apply_snapshot version=1 routes=[<0:..*=0>] ! engine_snapshot_version_stale
     a apply_snapshot version=2 routes=[<0:..*=0>] -> null
 "#;
@@ -160,6 +163,9 @@ const AT_2: &str = r#"
     a apply_delta delta={"mutations":[],"previous_version":0,"version":1} -> null
     a apply_snapshot version=2 routes=[<1:..*=2>] -> null
     a apply_delta delta={"mutations":[],"previous_version":0,"version":1} ! engine_snapshot_version_stale
+    a apply_delta delta={"mutations":[{"op":"delete","route":null,"route_id":0}],"previous_version":0,"version":1} ! catalog_invalid_delta_mutation
+    a apply_delta delta={"mutations":[{"op":"upsert","route":<2:b..d=1>,"route_id":2}],"previous_version":3,"version":4} ! engine_delta_version_gap
+    a apply_delta delta={"mutations":[{"op":"upsert","route":<2:b..d=1>,"route_id":2}],"previous_version":2,"version":3} ! engine_snapshot_route_order
     a verify_commit group_id=1 observed_version=1 keys=['k'] ! composed1_violation
     a verify_commit group_id=0 observed_version=1 keys=['k'] -> null
     a verify_commit group_id=1 observed_version=null keys=['k'] -> null

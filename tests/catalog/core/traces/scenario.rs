@@ -1,48 +1,33 @@
-//! Small traces in a short notation, with the results that upstream would have recorded.
+//! Small traces in a short notation.
 //!
 //! Steps extend `common/notation` as follows:
 //!
 //! - `'ab'`: the bytes of a text, where `0` is the zero byte.
-//! - `<1:a..c=5>`: a route. `..*` is unbounded, and `@` state, `^` parent and `#` split timestamp may follow.
-//! - `(1:a..c=5+2@0)`: an engine's route, with load and state.
+//! - `<1:a..c=5>`: a route. `..*` is unbounded, and `@` state and `^` parent may follow.
+//! - `(1:a..c=5)`: an engine's route, without load.
 //! - `%1:a..c=5%`: the record of a route. `~=7`: the record of a number.
-//! - `~v`, `~n`, `~f`: the keys of version, next id and delta floor. `~r1`, `~d1`: the keys of a route and a delta.
-//! - ` ?? `: precedes the result that upstream recorded instead.
+//! - `~v`, `~n`: the keys of the version and the next id. `~r1`: the key of a route.
 
 use bytes::Bytes;
 use concord_catalog::codec::{encode_number, encode_route};
 use concord_catalog::{Level, Route, Settings, keys};
 use serde_json::{Value, json};
 
-use super::{hex, notation, run, verdict};
+use super::{hex, notation, run};
 use crate::unless_zero;
 
-/// A level and an admission mode.
+/// The configuration of a trace, whose admission is strict.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Config {
     pub(super) level: u8,
-    pub(super) strict: bool,
 }
 
-pub(super) const ONE: Config = Config {
-    level: 1,
-    strict: true,
-};
-pub(super) const TWO: Config = Config {
-    level: 2,
-    strict: true,
-};
+pub(super) const ONE: Config = Config { level: 1 };
+pub(super) const TWO: Config = Config { level: 2 };
 
 impl Config {
-    pub(super) const fn permissive(self) -> Self {
-        let level = self.level;
-        let strict = false;
-        Self { level, strict }
-    }
-
     pub(super) fn trace(self, steps: &str) -> String {
-        let admission = if self.strict { "strict" } else { "permissive" };
-        let config = json!({"admission": admission, "level": self.level, "nodes": ["a", "b"]});
+        let config = json!({"admission": "strict", "level": self.level, "nodes": ["a", "b"]});
         notation::trace("catalog", &config, &expanded(steps, self.level))
     }
 
@@ -55,35 +40,6 @@ impl Config {
         let expected = format!("conforms {}", trace.lines().count() - 1);
         assert_eq!(notation::verdict(replayed), expected, "{told}");
     }
-
-    /// Asserts that the reference's results conform, and that upstream's diverge at the first line where they differ.
-    #[track_caller]
-    pub(super) fn original_diverges(self, steps: &str) {
-        let lines = || steps.lines().map(str::trim).filter(|line| !line.is_empty());
-        let reference: Vec<String> = lines().map(|line| chosen(line, false)).collect();
-        self.conforms(&reference.join("\n"));
-        let original: Vec<String> = lines().map(|line| chosen(line, true)).collect();
-        let at = lines().position(|line| line.contains(" ?? "));
-        let at = at.expect("the original differs somewhere");
-        let op = reference[at].split(" -> ").next().expect("a call");
-        let mut op = op.split(" ! ").next().expect("a call").split_whitespace();
-        let op = op.rfind(|word| !word.contains('='));
-        let expected = format!("diverges {} {}", at + 2, op.expect("an operation"));
-        assert_eq!(verdict(&self.trace(&original.join("\n"))), expected);
-    }
-}
-
-/// Returns a line with either the reference's result or upstream's.
-fn chosen(line: &str, original: bool) -> String {
-    let Some((reference, other)) = line.split_once(" ?? ") else {
-        return line.to_owned();
-    };
-    if !original {
-        return reference.to_owned();
-    }
-    let call = reference.split(" -> ").next().expect("a call");
-    let call = call.split(" ! ").next().expect("a call");
-    format!("{call} {other}")
 }
 
 /// Expands this module's shorthand to JSON.
@@ -119,11 +75,9 @@ fn meaning(kind: &str, sign: &str, level: u8) -> Value {
         "<" => told_route(&route(sign), level),
         "%" => json!(hex(record(&route(sign), level))),
         "(" => {
-            let (sign, state) = sign.split_once('@').unwrap_or((sign, "0"));
-            let (sign, load) = sign.split_once('+').unwrap_or((sign, "0"));
-            let route = route(&format!("{sign}@{state}"));
+            let route = route(sign);
             json!({
-                "end": route.end.map(hex), "group_id": route.group, "load": number(load),
+                "end": route.end.map(hex), "group_id": route.group, "load": 0,
                 "route_id": route.id, "start": hex(route.start), "state": u8::from(route.state),
             })
         }
@@ -132,9 +86,7 @@ fn meaning(kind: &str, sign: &str, level: u8) -> Value {
             json!(hex(match kind {
                 "v" => keys::VERSION.into(),
                 "n" => keys::NEXT_ROUTE_ID.into(),
-                "f" => keys::DELTA_FLOOR.into(),
                 "r" => keys::route(number(rest)),
-                "d" => keys::delta(number(rest)),
                 _ => encode_number(number(rest)),
             }))
         }
@@ -153,7 +105,7 @@ fn told_route(route: &Route, level: u8) -> Value {
     told
 }
 
-pub(super) fn record(route: &Route, level: u8) -> Bytes {
+fn record(route: &Route, level: u8) -> Bytes {
     let level = if level == 1 { Level::One } else { Level::Two };
     encode_route(route, &Settings::strict(level)).expect("a valid route")
 }
@@ -166,9 +118,8 @@ fn key(text: &str) -> Bytes {
     text.replace('0', "\0").into()
 }
 
-/// Parses a route of the form `1:a..c=5@1^2#3`: id, range, group, state, parent and split timestamp.
-pub(super) fn route(sign: &str) -> Route {
-    let (sign, hlc) = sign.split_once('#').unwrap_or((sign, "0"));
+/// Parses a route of the form `1:a..c=5@1^2`: id, range, group, state and parent.
+fn route(sign: &str) -> Route {
     let (sign, parent) = sign.split_once('^').unwrap_or((sign, "0"));
     let (sign, state) = sign.split_once('@').unwrap_or((sign, "0"));
     let (id, range) = sign.split_once(':').expect("an id");
@@ -181,6 +132,6 @@ pub(super) fn route(sign: &str) -> Route {
         group: number(group),
         state: state.parse::<u8>().expect("a byte").into(),
         parent: unless_zero(number(parent)),
-        split_at: unless_zero(number(hlc)),
+        split_at: None,
     }
 }
