@@ -1,4 +1,5 @@
-//! Tests one node, one input at a time.
+//! Tests one node, one input at a time, in cases that the models do not check: limits, failing stores, single outputs,
+//! and defects of upstream.
 
 use std::sync::Arc;
 
@@ -7,9 +8,8 @@ use concord_base::machine::Machine as _;
 use concord_pullsync::epoch::Epoch;
 use concord_pullsync::error::{ExchangeError, Reason, SealError};
 use concord_pullsync::message::{Exchanged, Failure, Protocol, Purpose};
-use concord_pullsync::puller::{CursorsError, Range, Worker, WorkerState};
+use concord_pullsync::puller::{Range, Worker, WorkerState};
 use concord_pullsync::store::{Failing, Placed, Scan, Tombstone};
-use concord_pullsync::wire::Kind;
 use concord_pullsync::{
     Chunk, Disk, Input, IntervalSet, Message, Mode, Neighbour, Output, Settings, Small, SmallData,
     State, Storage, StoreError, Write,
@@ -261,27 +261,6 @@ fn sealed(outputs: &[Output<Net>]) -> Vec<String> {
 }
 
 #[test]
-fn node_fetches_cursors_then_requests_ranges() {
-    let mut rig = Rig::new();
-    assert_eq!(rig.change(2, &[1]), [open(1, Purpose::Fetch)]);
-    assert_eq!(rig.change(2, &[1]), [], "the fetch is under way");
-    let (fetch, _) = rig.opened(1, Purpose::Fetch);
-    assert_eq!(rig.state.node().expects(&fetch), Some(Kind::Ack));
-    assert_eq!(rig.change(2, &[1]), []);
-    let cursors = vec![9, 9, 3];
-    let finish = Output::Finish { stream: fetch };
-    assert_eq!(
-        rig.message(fetch, Message::Ack { cursors }),
-        [finish, open(1, hist(1, 3)), open(1, live(4))]
-    );
-    let (stream, outputs) = rig.opened(1, hist(1, 3));
-    let messages = [Message::Ruid { ruid: 7 }, get_range(1, 3)];
-    assert_eq!(outputs, messages.map(|message| send(stream, message)));
-    assert_eq!(rig.state.node().expects(&stream), Some(Kind::Offer));
-    assert!(!rig.state.node().has_retries());
-}
-
-#[test]
 fn deleted_chunk_is_sealed_without_being_wanted() {
     let (mut rig, stream) = Rig::pulling();
     rig.put(0x21);
@@ -302,183 +281,6 @@ fn chunk_that_is_deleted_after_its_delivery_is_not_stored() {
         [0x21, 0x22, 0x23].map(|it| rig.has(it)),
         [true, false, true]
     );
-}
-
-#[test]
-fn page_is_stored_then_sealed_before_the_next_request() {
-    let (mut rig, stream) = Rig::pulling();
-    let outputs = rig.message(stream, offer(2, &[0x21, 0x22]));
-    assert_eq!(outputs, [send(stream, want(0b11))]);
-    assert_eq!(rig.message(stream, delivery(0x22)), []);
-    assert_eq!(rig.state.node().expects(&stream), Some(Kind::Delivery));
-    let outputs = rig.message(stream, delivery(0x21));
-    let mut set = IntervalSet::new(1);
-    set.add(1, 2).unwrap();
-    let expected = [
-        written(Mode::Sync, &[0x22, 0x21]),
-        Output::Sync,
-        Output::Received {
-            addresses: vec![0x22, 0x21],
-        },
-        Output::Finish { stream },
-        Output::Write(Write::SetIntervals {
-            peer: 1,
-            bin: 2,
-            set,
-        }),
-        exchanged(hist(1, 3), &[0x22, 0x21], Ok(2)),
-        open(1, hist(3, 3)),
-    ];
-    assert_eq!(outputs, expected);
-    assert_eq!(rig.state.node().expects(&stream), None);
-    assert_eq!(rig.ended(stream, Reason::Eof), []);
-
-    let (stream, _) = rig.opened(1, hist(3, 3));
-    let outputs = rig.message(stream, offer(3, &[0x21]));
-    assert_eq!(
-        outputs[0],
-        send(stream, want(0)),
-        "a want is sent for nothing"
-    );
-    assert_eq!(outputs.last(), Some(&exchanged(hist(3, 3), &[], Ok(3))));
-    assert_eq!(rig.set().as_deref(), Some("1;1,3"));
-
-    let (stream, _) = rig.opened(1, live(4));
-    let outputs = rig.message(stream, offer(9, &[]));
-    assert_eq!(outputs.first(), Some(&Output::Finish { stream }));
-    assert_eq!(outputs.last(), Some(&open(1, live(10))));
-}
-
-#[test]
-fn a_rejected_chunk_is_listed_and_the_page_sealed() {
-    let (mut rig, stream) = Rig::pulling();
-    rig.message(stream, offer(3, &[0x28]));
-    let outputs = rig.message(stream, delivery(0x28));
-    let Some(Output::Exchanged(exchanged)) = outputs.last() else {
-        panic!("{outputs:?}");
-    };
-    assert_eq!(
-        (&exchanged.stored, &exchanged.rejected),
-        (&vec![], &vec![0x28])
-    );
-    assert_eq!((&exchanged.result, rig.has(0x28)), (&Ok(3), false));
-    assert_eq!(sealed(&outputs), ["1;1,3"]);
-}
-
-#[test]
-fn a_put_is_durable_before_it_is_offered() {
-    let (mut rig, stream) = Rig::waiting();
-    assert_eq!(rig.state.node().expects(&stream), Some(Kind::Want));
-    let outputs = rig.put(0x21);
-    assert_eq!(outputs[..2], [written(Mode::Upload, &[0x21]), Output::Sync]);
-    assert!(matches!(&outputs[2], Output::Placed(Ok(placed)) if !placed[0].exists));
-    assert_eq!(outputs[3..], [Output::Arm { stream }]);
-    assert_eq!(rig.put(0x21).len(), 1, "there is nothing new");
-    assert_eq!(rig.put(0x11).len(), 3, "that is another bin");
-    let outputs = rig.put(0x22);
-    assert_eq!(outputs[3..], [send(stream, offer(2, &[0x21, 0x22]))]);
-    let outputs = rig.message(stream, want(0b10));
-    assert_eq!(
-        outputs,
-        [send(stream, delivery(0x22)), Output::Finish { stream }]
-    );
-    assert_eq!(rig.state.node().server().handlers().count(), 0);
-}
-
-#[test]
-fn idle_timer_offers_a_partial_page() {
-    let (mut rig, stream) = Rig::waiting();
-    assert_eq!(rig.step(Input::Idle { stream }), []);
-    rig.put(0x21);
-    rig.step(Input::Delete { address: 0x21 });
-    assert_eq!(
-        rig.step(Input::Idle { stream }),
-        [],
-        "nothing is there any more"
-    );
-    assert_eq!(rig.put(0x22).last(), Some(&Output::Arm { stream }));
-    let outputs = rig.step(Input::Idle { stream });
-    assert_eq!(outputs, [send(stream, offer(2, &[0x22]))]);
-    assert_eq!(rig.step(Input::Idle { stream }), []);
-}
-
-#[test]
-fn early_want_is_answered_after_the_offer() {
-    let (mut rig, stream) = Rig::waiting();
-    assert_eq!(rig.message(stream, want(0b11)), []);
-    assert_eq!(rig.state.node().expects(&stream), None);
-    assert_eq!(rig.ended(stream, Reason::Eof), [], "it has all it needs");
-    rig.put(0x21);
-    let messages = [offer(2, &[0x21, 0x22]), delivery(0x21), delivery(0x22)];
-    let mut expected = messages.map(|message| send(stream, message)).to_vec();
-    expected.push(Output::Finish { stream });
-    assert_eq!(rig.put(0x22)[3..], expected);
-}
-
-#[test]
-fn pulled_chunks_are_synced_then_offered_to_waiting_handlers() {
-    let (mut rig, waiter) = Rig::waiting();
-    rig.change(2, &[3]);
-    rig.cursor(3, 2);
-    let (stream, _) = rig.opened(3, hist(1, 2));
-    rig.message(stream, offer(2, &[0x21, 0x22]));
-    rig.message(stream, delivery(0x21));
-    let outputs = rig.message(stream, delivery(0x22));
-    let offered = outputs
-        .iter()
-        .position(|output| *output == send(waiter, offer(2, &[0x21, 0x22])));
-    let synced = outputs.iter().position(|output| *output == Output::Sync);
-    assert!(synced.is_some() && synced < offered, "{outputs:?}");
-}
-
-#[test]
-fn broken_stream_stores_its_partial_page_unsealed() {
-    for reason in [
-        Reason::Eof,
-        Reason::Timeout,
-        Reason::Reset,
-        Reason::Malformed,
-    ] {
-        let (mut rig, stream) = Rig::delivering();
-        let addresses = vec![0x22];
-        let mut expected = vec![
-            written(Mode::Sync, &[0x22]),
-            Output::Sync,
-            Output::Received { addresses },
-        ];
-        expected.extend((reason != Reason::Reset).then_some(Output::Reset { stream }));
-        expected.push(exchanged(hist(1, 3), &[0x22], Err(Failure::Broken(reason))));
-        expected.push(canceled());
-        // After a clean end, the server has withheld a chunk, so the page is bisected at once.
-        let is_withheld = reason == Reason::Eof;
-        expected.extend(is_withheld.then(|| open(1, hist(1, 2))));
-        assert_eq!(rig.ended(stream, reason), expected);
-        assert_eq!(rig.set(), None);
-        if !is_withheld {
-            assert!(rig.state.node().has_retries());
-            assert_eq!(rig.change(2, &[1]), [open(1, hist(1, 3))]);
-        }
-        assert!(!rig.state.node().has_retries());
-        let (cancel, outputs) = rig.opened(1, Purpose::Cancel { ruid: 7 });
-        let expected = [
-            send(cancel, Message::Cancel { ruid: 7 }),
-            Output::Finish { stream: cancel },
-        ];
-        assert_eq!(outputs, expected);
-    }
-}
-
-#[test]
-fn a_fatal_error_stores_nothing_and_is_cancelled() {
-    let (mut rig, stream) = Rig::delivering();
-    let failure = Failure::Exchange(ExchangeError::UnsolicitedChunk);
-    let expected = [
-        Output::Reset { stream },
-        exchanged(hist(1, 3), &[], Err(failure)),
-        canceled(),
-    ];
-    assert_eq!(rig.message(stream, delivery(0x25)), expected);
-    assert_eq!((rig.set(), rig.has(0x22)), (None, false));
 }
 
 #[test]
@@ -503,32 +305,6 @@ fn a_message_that_is_not_expected_ends_its_stream() {
     rig.message(stream, Message::Ruid { ruid: 1 });
     assert_eq!(rig.message(stream, want(0)), [Output::Reset { stream }]);
     assert_eq!(rig.state.node().server().registered().count(), 0);
-}
-
-#[test]
-fn invalid_request_resets_the_handler_stream() {
-    let mut rig = Rig::new();
-    rig.put(0x21);
-    for (bin, from, to) in [(32, 1, 2), (2, 3, 2), (2, 0, 0)] {
-        let stream = rig.accepted(Protocol::Pullsync);
-        rig.message(stream, Message::Ruid { ruid: 7 });
-        let outputs = rig.message(stream, Message::GetRange { bin, from, to });
-        assert_eq!(outputs, [Output::Reset { stream }]);
-    }
-    let stream = rig.accepted(Protocol::Pullsync);
-    rig.message(stream, Message::Ruid { ruid: 7 });
-    rig.message(stream, get_range(1, 1));
-    let bit_vector = Bytes::new();
-    let outputs = rig.message(stream, Message::Want { bit_vector });
-    assert_eq!(outputs, [Output::Reset { stream }]);
-    assert_eq!(rig.state.node().server().handlers().count(), 0);
-}
-
-#[test]
-fn a_failing_scan_resets_the_handler_that_waits() {
-    let (mut rig, stream) = Rig::waiting();
-    rig.state.fail_next(Failing::Scan);
-    assert_eq!(rig.put(0x21).last(), Some(&Output::Reset { stream }));
 }
 
 /// Steps a copy of the node on a storage that always fails. Returns the outputs and the state of the hist worker.
@@ -621,143 +397,6 @@ fn finished_streams_and_consumed_cancels_leave_no_state() {
 }
 
 #[test]
-fn cancel_ends_a_handler_in_either_arrival_order() {
-    let (mut rig, stream) = Rig::waiting();
-    let cancel = rig.accepted(Protocol::Cancel);
-    let expected = [Output::Reset { stream }, Output::Finish { stream: cancel }];
-    assert_eq!(rig.message(cancel, Message::Cancel { ruid: 7 }), expected);
-    assert_eq!(rig.put(0x21).len(), 3, "nobody waits");
-
-    let cancel = rig.accepted(Protocol::Cancel);
-    let finish = Output::Finish { stream: cancel };
-    assert_eq!(rig.message(cancel, Message::Cancel { ruid: 8 }), [finish]);
-    let stream = rig.accepted(Protocol::Pullsync);
-    let reset = Output::Reset { stream };
-    assert_eq!(rig.message(stream, Message::Ruid { ruid: 8 }), [reset]);
-}
-
-#[test]
-fn a_handler_is_replaced_by_another_with_its_ruid() {
-    let (mut rig, stream) = Rig::waiting();
-    let other = rig.accepted(Protocol::Pullsync);
-    let outputs = rig.message(other, Message::Ruid { ruid: 7 });
-    assert_eq!(outputs, [Output::Reset { stream }]);
-    assert_eq!(rig.state.node().expects(&other), Some(Kind::GetRange));
-}
-
-#[test]
-fn stopped_worker_stores_its_partial_page_and_is_not_restarted() {
-    let (mut rig, stream) = Rig::delivering();
-    let outputs = rig.change(3, &[1]);
-    let stopped = exchanged(hist(1, 3), &[0x22], Err(Failure::Stopped));
-    assert_eq!(
-        outputs[3..],
-        [Output::Reset { stream }, stopped, canceled()]
-    );
-    let (late, outputs) = rig.opened(1, live(4));
-    assert_eq!(
-        outputs,
-        [Output::Reset { stream: late }],
-        "nobody waits for it"
-    );
-    assert!(!rig.state.node().has_retries());
-}
-
-#[test]
-fn dropping_a_peer_cancels_its_cursor_fetch() {
-    let mut rig = Rig::new();
-    rig.change(2, &[1]);
-    let (stream, _) = rig.opened(1, Purpose::Fetch);
-    assert_eq!(rig.change(2, &[]), [Output::Reset { stream }]);
-    assert_eq!(rig.change(2, &[1]), [open(1, Purpose::Fetch)]);
-    assert_eq!(rig.change(2, &[]), []);
-    let (late, outputs) = rig.opened(1, Purpose::Fetch);
-    assert_eq!(outputs, [Output::Reset { stream: late }]);
-}
-
-#[test]
-fn failed_fetch_is_retried_at_the_next_change() {
-    let mut rig = Rig::new();
-    let again = |rig: &mut Rig| {
-        assert!(rig.state.node().has_retries());
-        assert_eq!(rig.change(2, &[1]), [open(1, Purpose::Fetch)]);
-        assert!(!rig.state.node().has_retries());
-    };
-    rig.change(2, &[1]);
-    let (peer, purpose) = (1, Purpose::Fetch);
-    assert_eq!(rig.step(Input::Unopened { peer, purpose }), []);
-    again(&mut rig);
-    let (stream, _) = rig.opened(1, Purpose::Fetch);
-    assert_eq!(rig.ended(stream, Reason::Eof), [Output::Reset { stream }]);
-    again(&mut rig);
-    let (stream, _) = rig.opened(1, Purpose::Fetch);
-    let outputs = rig.message(stream, Message::Ack { cursors: vec![1] });
-    let (length, bins) = (1, 3);
-    let failed = Output::Failed(CursorsError::LengthMismatch { length, bins });
-    assert_eq!(outputs, [Output::Finish { stream }, failed]);
-    again(&mut rig);
-}
-
-#[test]
-fn node_sends_nothing_to_a_disconnected_peer() {
-    let (mut rig, stream) = Rig::delivering();
-    let waiter = rig.accepted(Protocol::Pullsync);
-    rig.message(waiter, Message::Ruid { ruid: 4 });
-    rig.message(waiter, get_range(1, MAX));
-    let first = rig.accepted(Protocol::Pullsync);
-    let outputs = rig.step(Input::Disconnected { peer: 1 });
-    let failure = Failure::Broken(Reason::Reset);
-    assert_eq!(
-        outputs.last(),
-        Some(&exchanged(hist(1, 3), &[0x22], Err(failure)))
-    );
-    let said = outputs.iter().filter(|output| {
-        matches!(
-            output,
-            Output::Send { .. } | Output::Reset { .. } | Output::Open { .. }
-        )
-    });
-    assert_eq!(said.count(), 0, "{outputs:?}");
-    for stream in [stream, waiter, first] {
-        assert_eq!(rig.state.node().expects(&stream), None);
-    }
-    assert!(
-        rig.state.node().has_retries(),
-        "it is tracked until the next change"
-    );
-    rig.change(2, &[]);
-    assert!(!rig.state.node().has_retries());
-}
-
-#[test]
-fn closed_node_serves_only_cursors() {
-    let (mut rig, stream) = Rig::delivering();
-    let waiter = rig.accepted(Protocol::Pullsync);
-    rig.message(waiter, Message::Ruid { ruid: 4 });
-    let outputs = rig.step(Input::Close);
-    for reset in [stream, waiter] {
-        assert!(outputs.contains(&Output::Reset { stream: reset }));
-    }
-    assert_eq!(outputs.last(), Some(&canceled()));
-    assert_eq!(rig.change(2, &[1, 3]), []);
-    let refused = rig.accepted(Protocol::Pullsync);
-    let outputs = rig.message(refused, Message::Ruid { ruid: 5 });
-    assert_eq!(outputs, [Output::Reset { stream: refused }]);
-    let asked = rig.accepted(Protocol::Cursors);
-    let outputs = rig.message(asked, Message::Syn);
-    let cursors = vec![0, 0, 1];
-    let expected = [
-        send(asked, Message::Ack { cursors }),
-        Output::Finish { stream: asked },
-    ];
-    assert_eq!(outputs, expected);
-    let cancel = rig.accepted(Protocol::Cancel);
-    rig.message(cancel, Message::Cancel { ruid: 6 });
-    assert_eq!(rig.state.node().server().pending(&1), [6]);
-    assert!(!rig.state.node().has_retries());
-}
-
-#[test]
 fn a_fetch_of_cursors_ends_when_the_node_closes() {
     let mut rig = Rig::new();
     rig.change(2, &[1]);
@@ -793,23 +432,6 @@ fn hook_is_called_only_for_stored_chunks() {
         .iter()
         .any(|output| matches!(output, Output::Received { .. }));
     assert!(!called && !rig.has(0x21), "the page is discarded");
-}
-
-/// Covers defect D27 of the specification.
-#[test]
-fn a_cancel_has_its_own_deadline() {
-    for reason in [
-        Reason::Timeout,
-        Reason::Canceled,
-        Reason::Eof,
-        Reason::Reset,
-    ] {
-        let (mut rig, stream) = Rig::pulling();
-        let outputs = rig.ended(stream, reason);
-        assert!(outputs.contains(&canceled()), "{reason:?}");
-    }
-    let (mut rig, _) = Rig::pulling();
-    assert!(rig.change(3, &[1]).contains(&canceled()));
 }
 
 /// Covers defect D28 of the specification.
@@ -884,26 +506,6 @@ fn eviction_deletes_the_covering_interval_sets() {
     assert_eq!(outputs, expected);
 }
 
-/// Covers defect D41 of the specification.
-#[test]
-fn a_smaller_depth_deletes_the_sets_of_lower_bins() {
-    let mut rig = Rig::new();
-    rig.seals(1, 3);
-    rig.change(3, &[1]);
-    rig.change(3, &[]);
-    assert_eq!(rig.set().as_deref(), Some("1;1,3"));
-    rig.change(2, &[]);
-    assert_eq!(rig.set(), None);
-}
-
-/// Covers defect D43 of the specification.
-#[test]
-fn partial_page_is_not_sealed() {
-    let (mut rig, stream) = Rig::delivering();
-    rig.ended(stream, Reason::Eof);
-    assert_eq!((rig.set(), rig.has(0x22)), (None, true));
-}
-
 /// Returns a node whose hist worker has requested 1..=5 from peer 1, while peer 3 is delivering the chunk 0x21.
 fn awaiting_another_peer() -> (Rig, Stream) {
     let mut rig = Rig::new();
@@ -963,18 +565,6 @@ fn postponed_live_page_delays_neither_worker() {
     assert_eq!(rig.message(stream, offer(6, &[0x21])), expected);
     let outputs = rig.message(historical, offer(2, &[0x21, 0x22]));
     assert_eq!(outputs, [send(historical, want(0b10))]);
-}
-
-#[test]
-fn eviction_keeps_received_chunks_except_evicted_ones() {
-    let (mut rig, _) = Rig::delivering();
-    rig.message((0, 2), delivery(0x21));
-    let addresses = vec![0x21];
-    rig.step(Input::Evict { addresses });
-    assert_eq!(
-        [0x21, 0x22, 0x23].map(|address| rig.has(address)),
-        [false, true, false]
-    );
 }
 
 /// A store that deletes its interval sets, and fails every read of them.

@@ -1,6 +1,5 @@
 //! Nodes whose addresses are numbers: the upper half of an address is its bin.
 
-use concord_pullsync::space::Delivery;
 use concord_pullsync::store::Timer;
 use concord_pullsync::{Chunk, Disk, Mode, Small, SmallData, Storage as _, StoreError};
 use proptest::prelude::*;
@@ -26,15 +25,6 @@ pub(crate) fn unstamped(address: u8) -> Chunk<Small> {
     Chunk {
         stamp: false,
         ..chunk(address)
-    }
-}
-
-pub(crate) fn delivery(chunk: Chunk<Small>) -> Delivery<Small> {
-    Delivery {
-        address: Some(chunk.address),
-        data: chunk.data,
-        stamp: chunk.stamp,
-        stamps: Vec::new(),
     }
 }
 
