@@ -2,7 +2,6 @@
 
 mod codes;
 mod defects;
-mod forms;
 mod recorded;
 mod scenario;
 
@@ -13,6 +12,8 @@ use common::notation;
 use concord_catalog::replay::replay;
 use concord_trace::Replayed;
 use serde_json::Value;
+
+use scenario::{ONE, TWO};
 
 const SAMPLE: &str = include_str!("../../catalog/traces/catalog-sample.jsonl");
 
@@ -82,4 +83,36 @@ fn header_selects_the_revision_of_the_engines() {
         assert!(verdict(&trace(earlier)).starts_with("diverges"));
     }
     assert!(verdict(&trace(r#","revision":3"#)).starts_with("unusable 1"));
+}
+
+#[test]
+fn step_outside_the_format_of_its_level_is_unusable() {
+    for (config, step, field) in [
+        (ONE, "a delta_floor", "op"),
+        (ONE, "delta_key version=1", "op"),
+        (TWO, "a record_access key='k'", "op"),
+        (TWO, "a split_apply plan=p", "op"),
+        (TWO, "a watch_read plan=p", "op"),
+        (ONE, "a sync_once batch=1", "args.batch"),
+        (TWO, "a sync_once batch=9223372036854775808", "args.batch"),
+        (
+            TWO,
+            "a start default_route=true threshold=0",
+            "args.threshold",
+        ),
+        (ONE, "fail_version_reads count=-1", "args.count"),
+    ] {
+        let trace = config.trace(&format!("{step} -> null"));
+        assert_eq!(verdict(&trace), format!("unusable 2 {field}"), "{step}");
+    }
+}
+
+#[test]
+fn numbers_are_compared_exactly() {
+    let stored = "set_min_retained_ts ts=18446744073709551615 -> null";
+    // As floating-point numbers, both are equal to the stored one.
+    for recorded in ["18446744073709551614", "18446744073709551615.0"] {
+        let trace = ONE.trace(&format!("{stored}\nmin_retained_ts -> {recorded}"));
+        assert_eq!(verdict(&trace), "diverges 3 min_retained_ts", "{recorded}");
+    }
 }

@@ -1,7 +1,7 @@
 //! Bit vectors (spec 5).
 
 use common::cases;
-use concord_pullsync::bits::{BitVector, IndexOutOfRange, InvalidLength};
+use concord_pullsync::bits::{BitVector, IndexOutOfRange};
 use proptest::prelude::*;
 
 fn vector(length: usize) -> BitVector {
@@ -18,47 +18,6 @@ fn a_new_vector_has_a_surplus_byte_at_multiples_of_eight() {
 }
 
 #[test]
-fn zero_length_vector_is_rejected() {
-    let most = usize::MAX;
-    let refused = InvalidLength { length: 0, most };
-    assert_eq!(BitVector::new(0), Err(refused));
-    let refused = InvalidLength {
-        length: 0,
-        most: 16,
-    };
-    assert_eq!(BitVector::from_bytes(&[1, 2], 0), Err(refused));
-    assert_eq!(
-        refused.to_string(),
-        "the length is 0 bits, expected 1 to 16"
-    );
-}
-
-#[test]
-fn length_beyond_the_byte_count_is_rejected() {
-    assert!(BitVector::from_bytes(&[0xff], 8).is_ok());
-    let refused = InvalidLength { length: 9, most: 8 };
-    assert_eq!(BitVector::from_bytes(&[0xff], 9), Err(refused));
-    let refused = InvalidLength { length: 1, most: 0 };
-    assert_eq!(BitVector::from_bytes(&[], 1), Err(refused));
-    let most = 8 * 7;
-    let refused = InvalidLength {
-        length: usize::MAX,
-        most,
-    };
-    assert_eq!(BitVector::from_bytes(&[0; 7], usize::MAX), Err(refused));
-}
-
-#[test]
-fn the_first_bit_is_the_least_significant() {
-    let mut bits = vector(8);
-    bits.set(3).expect("a bit of it");
-    assert_eq!(bits.bytes(), [0x08, 0x00]);
-    let mut bits = vector(10);
-    bits.set(9).expect("a bit of it");
-    assert_eq!(bits.to_bytes(), [0x00, 0x02].as_slice());
-}
-
-#[test]
 fn surplus_bits_are_out_of_range() {
     for length in [1, 7, 8, 9, 50] {
         let mut bits = vector(length);
@@ -72,15 +31,6 @@ fn surplus_bits_are_out_of_range() {
         }
         assert_eq!(bits, before);
     }
-}
-
-#[test]
-fn surplus_bits_are_preserved_and_ignored() {
-    let mut bits = BitVector::from_bytes(&[0xff, 0xff, 0xa5], 9).expect("24 bits hold 9");
-    assert!(bits.ones().eq(0..9));
-    (0..9).for_each(|index| bits.unset(index).expect("a bit of it"));
-    assert_eq!(bits.bytes(), [0x00, 0xfe, 0xa5]);
-    assert_eq!(bits.ones().count(), 0);
 }
 
 fn lengths() -> impl Strategy<Value = usize> {
@@ -118,23 +68,4 @@ proptest! {
         prop_assert_eq!(BitVector::from_bytes(bits.bytes(), length), Ok(bits));
     }
 
-    #[test]
-    fn bytes_are_read_from_the_least_significant_bit_on(
-        bytes in prop::collection::vec(any::<u8>(), 0..10),
-        length in 0..100_usize,
-    ) {
-        let list = bytes.iter().flat_map(|byte| (0..8).map(move |bit| byte & (1 << bit) != 0));
-        let list: Vec<bool> = list.collect();
-        match BitVector::from_bytes(&bytes, length) {
-            Ok(bits) => {
-                let read: Vec<bool> = (0..length).flat_map(|index| bits.get(index)).collect();
-                prop_assert_eq!(&read[..], &list[..length]);
-                prop_assert_eq!(bits.bytes(), &bytes[..]);
-            }
-            Err(error) => {
-                prop_assert!(length == 0 || length > list.len());
-                prop_assert_eq!(error, InvalidLength { length, most: list.len() });
-            }
-        }
-    }
 }

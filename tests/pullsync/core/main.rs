@@ -11,7 +11,6 @@ mod intervals;
 mod node;
 mod process;
 mod puller;
-mod renaming;
 mod server;
 mod shell;
 mod small;

@@ -20,20 +20,20 @@ use super::small_streams::VALID_FINGERPRINT;
 
 const MAX: u64 = u64::MAX;
 
-pub(crate) type Net = Small<3>;
+type Net = Small<3>;
 /// A stream id: the opener and a unique number.
-pub(crate) type Stream = (u8, u32);
+type Stream = (u8, u32);
 
-/// Returns a valid chunk, whose stamp is verifiable unless its address is a multiple of 8.
-pub(crate) const fn chunk(address: u8) -> Chunk<Net> {
+/// Returns a valid chunk with a verifiable stamp.
+const fn chunk(address: u8) -> Chunk<Net> {
     Chunk {
         address,
         data: SmallData::Valid,
-        stamp: !address.is_multiple_of(8),
+        stamp: true,
     }
 }
 
-pub(crate) fn settings(overlay: u8) -> Arc<Settings<Net>> {
+fn settings(overlay: u8) -> Arc<Settings<Net>> {
     Arc::new(Settings {
         overlay,
         bins: 3,

@@ -12,22 +12,6 @@ pub(crate) fn chunk(address: u8) -> Chunk<Small> {
     }
 }
 
-/// Returns a chunk whose data does not match its address.
-pub(crate) fn invalid(address: u8) -> Chunk<Small> {
-    Chunk {
-        data: SmallData::Invalid,
-        ..chunk(address)
-    }
-}
-
-/// A chunk whose stamp is not verifiable.
-pub(crate) fn unstamped(address: u8) -> Chunk<Small> {
-    Chunk {
-        stamp: false,
-        ..chunk(address)
-    }
-}
-
 pub(crate) fn timer() -> impl Strategy<Value = Timer> {
     prop_oneof![Just(Timer::Pending), Just(Timer::Fired)]
 }

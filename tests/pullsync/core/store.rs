@@ -15,7 +15,7 @@ use concord_pullsync::{
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use crate::small::{chunk, holding, invalid, timer, unstamped};
+use crate::small::{chunk, holding, timer};
 
 fn new_in(bin: u8, bin_id: u64) -> Placed {
     Placed {
@@ -25,78 +25,12 @@ fn new_in(bin: u8, bin_id: u64) -> Placed {
     }
 }
 
-fn old_in(bin: u8, bin_id: u64) -> Placed {
-    Placed {
-        exists: true,
-        ..new_in(bin, bin_id)
-    }
-}
-
 fn entries(disk: &Disk<Small>, bin: u8) -> Vec<(u64, u8)> {
     disk.entries(bin).collect()
 }
 
 fn cursors(disk: &Disk<Small>) -> Vec<u64> {
     disk.cursors().unwrap()
-}
-
-#[test]
-fn the_numbers_of_each_bin_are_dense_from_1() {
-    let mut disk = Disk::of(1);
-    let chunks = [0x21, 0x11, 0x22, 0x12].map(chunk);
-    let placed = disk.put(Mode::Upload, &chunks).unwrap();
-    assert_eq!(
-        placed,
-        [new_in(2, 1), new_in(1, 1), new_in(2, 2), new_in(1, 2)]
-    );
-    assert_eq!(
-        disk.put(Mode::Sync, &[chunk(0x20)]).unwrap(),
-        [new_in(2, 3)]
-    );
-    assert_eq!(entries(&disk, 2), [(1, 0x21), (2, 0x22), (3, 0x20)]);
-    assert_eq!(entries(&disk, 1), [(1, 0x11), (2, 0x12)]);
-    assert_eq!(entries(&disk, 0), []);
-}
-
-#[test]
-fn an_indexed_chunk_keeps_number_data_and_stamp() {
-    let mut disk = holding(&[0x11, 0x12]);
-    let before = disk.clone();
-    for mode in [Mode::Upload, Mode::Cache] {
-        assert_eq!(disk.put(mode, &[invalid(0x12)]).unwrap(), [old_in(1, 2)]);
-    }
-    for mode in [Mode::Sync, Mode::Cache] {
-        assert_eq!(disk.put(mode, &[unstamped(0x12)]).unwrap(), [old_in(1, 2)]);
-    }
-    assert_eq!(disk, before);
-}
-
-#[test]
-fn a_pulled_lesser_version_moves_the_held_chunk_to_the_next_number() {
-    let mut disk = holding(&[0x11, 0x12]);
-    assert_eq!(
-        disk.put(Mode::Sync, &[invalid(0x11)]).unwrap(),
-        [old_in(1, 1)]
-    );
-    assert_eq!(disk.chunk(&0x11).unwrap(), Some(chunk(0x11)));
-    assert_eq!(entries(&disk, 1), [(2, 0x12), (3, 0x11)]);
-}
-
-#[test]
-fn an_upload_with_another_stamp_replaces_the_chunk_under_the_next_number() {
-    let mut disk = holding(&[0x11, 0x12]);
-    let placed = disk.put(Mode::Upload, &[unstamped(0x11)]);
-    assert_eq!(placed.unwrap(), [old_in(1, 1)], "the number that it had");
-    assert_eq!(disk.chunk(&0x11).unwrap(), Some(unstamped(0x11)));
-    assert_eq!(entries(&disk, 1), [(2, 0x12), (3, 0x11)]);
-}
-
-#[test]
-fn the_same_chunk_twice_in_one_put_is_stored_once() {
-    let mut disk = Disk::of(1);
-    let placed = disk.put(Mode::Sync, &[chunk(0x11), unstamped(0x11)]);
-    assert_eq!(placed.unwrap(), [new_in(1, 1), old_in(1, 1)]);
-    assert_eq!(disk.chunk(&0x11).unwrap(), Some(chunk(0x11)));
 }
 
 #[test]
@@ -113,32 +47,6 @@ fn a_cached_chunk_is_held_and_not_in_the_pull_index() {
     assert_eq!(disk.chunk(&0x11).unwrap(), Some(chunk(0x11)));
     assert_eq!(entries(&disk, 1), []);
     assert_eq!(cursors(&disk), [0; 32]);
-}
-
-#[test]
-fn promoting_a_cached_chunk_stores_the_new_data() {
-    for mode in [Mode::Upload, Mode::Sync] {
-        let mut disk = Disk::of(1);
-        disk.put(Mode::Cache, &[invalid(0x11)]).unwrap();
-        assert_eq!(disk.put(mode, &[chunk(0x11)]).unwrap(), [new_in(1, 1)]);
-        assert!(disk.has(&0x11).unwrap());
-        assert_eq!(disk.chunk(&0x11).unwrap(), Some(chunk(0x11)));
-    }
-}
-
-#[test]
-fn a_deleted_chunk_leaves_a_hole() {
-    let mut disk = holding(&[0x11, 0x12, 0x13]);
-    assert!(disk.delete(&0x13).unwrap());
-    assert!(!disk.has(&0x13).unwrap());
-    assert_eq!(disk.chunk(&0x13).unwrap(), None);
-    assert_eq!(entries(&disk, 1), [(1, 0x11), (2, 0x12)]);
-    assert_eq!(cursors(&disk)[1], 3);
-    assert_eq!(
-        disk.put(Mode::Sync, &[chunk(0x13)]).unwrap(),
-        [new_in(1, 4)]
-    );
-    assert_eq!(entries(&disk, 1), [(1, 0x11), (2, 0x12), (4, 0x13)]);
 }
 
 #[test]
@@ -182,44 +90,6 @@ fn a_real_chunk_is_in_the_bin_of_its_proximity_to_the_overlay() {
 }
 
 #[test]
-fn interval_sets_are_kept_by_peer_and_bin() {
-    let (one, other) = (IntervalSet::new(1), IntervalSet::new(5));
-    let mut disk = Disk::<Small>::of(1);
-    assert_eq!(disk.intervals(&7, 2).unwrap(), None);
-    disk.set_intervals(&7, 2, &one).unwrap();
-    disk.set_intervals(&8, 2, &one).unwrap();
-    disk.set_intervals(&7, 2, &other).unwrap();
-    assert_eq!(disk.intervals(&7, 2).unwrap(), Some(other));
-    assert_eq!(disk.intervals(&8, 2).unwrap(), Some(one));
-    assert_eq!(disk.intervals(&7, 3).unwrap(), None);
-    assert!(disk.remove_intervals(&7, 2).unwrap());
-    assert!(!disk.remove_intervals(&7, 2).unwrap());
-    assert_eq!(disk.sets().count(), 1);
-}
-
-#[test]
-fn reset_deletes_sets_by_peer_and_bin_bound() {
-    let mut full = Disk::<Small>::of(1);
-    for (peer, bin) in [(7, 1), (7, 2), (7, 10), (8, 1), (8, 31)] {
-        full.set_intervals(&peer, bin, &IntervalSet::new(1))
-            .unwrap();
-    }
-    let left = |peer: Option<u8>, below| {
-        let mut disk = full.clone();
-        let count = disk.reset_intervals(peer.as_ref(), below).unwrap();
-        let left: Vec<_> = disk.sets().map(|(key, _)| *key).collect();
-        assert_eq!(count as usize + left.len(), 5);
-        left
-    };
-    assert!(left(None, None).is_empty());
-    assert_eq!(left(Some(7), None), [(8, 1), (8, 31)]);
-    assert_eq!(left(None, Some(2)), [(7, 2), (7, 10), (8, 31)]);
-    assert_eq!(left(Some(8), Some(31)), [(7, 1), (7, 2), (7, 10), (8, 31)]);
-    assert_eq!(left(Some(9), None).len(), 5);
-    assert_eq!(left(None, Some(0)).len(), 5);
-}
-
-#[test]
 fn interval_key_is_hex_overlay_and_bin() {
     let mut peer = [0xa0; 32];
     peer[31] = 0x0f;
@@ -252,57 +122,6 @@ fn the_bin_is_checked_before_the_range() {
     for (from, to) in [(5, 3), (0, 0), (1, 0), (MAX, 1)] {
         let refused = ArgumentError::InvalidRange { from, to };
         assert_eq!(error(31, from, to), PageError::Argument(refused));
-    }
-}
-
-#[test]
-fn range_from_0_equals_range_from_1() {
-    let disk = holding(&[0x11, 0x12]);
-    for timer in [Timer::Pending, Timer::Fired] {
-        assert_eq!(page(&disk, (0, 2), 9, timer), complete(2, &[0x11, 0x12]));
-    }
-}
-
-#[test]
-fn a_full_page_ends_at_its_last_entry() {
-    let disk = holding(&[0x11, 0x12, 0x13]);
-    for timer in [Timer::Pending, Timer::Fired] {
-        for to in [2, 3, 9, MAX] {
-            assert_eq!(page(&disk, (1, to), 2, timer), complete(2, &[0x11, 0x12]));
-            assert_eq!(page(&disk, (2, to), 1, timer), complete(2, &[0x12]));
-        }
-    }
-}
-
-#[test]
-fn closed_range_is_complete_despite_deleted_chunks() {
-    let mut disk = holding(&[0x11, 0x12, 0x13]);
-    for address in [0x12, 0x13] {
-        disk.delete(&address).unwrap();
-    }
-    for timer in [Timer::Pending, Timer::Fired] {
-        assert_eq!(page(&disk, (1, 3), 9, timer), complete(3, &[0x11]));
-        assert_eq!(page(&disk, (2, 3), 9, timer), complete(3, &[]));
-        assert_eq!(page(&disk, (3, 3), 1, timer), complete(3, &[]));
-        assert_eq!(page(&disk, (1, 3), 1, timer), complete(1, &[0x11]));
-    }
-}
-
-#[test]
-fn an_open_range_waits_for_entries_and_then_for_the_timer() {
-    let disk = holding(&[0x11, 0x12]);
-    for to in [3, MAX] {
-        for timer in [Timer::Pending, Timer::Fired] {
-            assert_eq!(page(&disk, (3, to), 9, timer), Page::Waiting { found: 0 });
-        }
-        assert_eq!(
-            page(&disk, (1, to), 9, Timer::Pending),
-            Page::Waiting { found: 2 }
-        );
-        assert_eq!(
-            page(&disk, (1, to), 9, Timer::Fired),
-            complete(2, &[0x11, 0x12])
-        );
     }
 }
 

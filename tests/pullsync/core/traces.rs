@@ -1,7 +1,6 @@
 //! Hand-written traces that test the result of each operation (spec 12).
 
 mod chunks;
-mod forms;
 mod nodes;
 mod puller;
 mod random;
@@ -140,4 +139,58 @@ fn equivalent_samples() -> [String; 2] {
         .replace(r#""idle":"#, r#""idle":null,"idle":"#)
         .replace(r#""bins":32"#, r#""bins":33,"bins":32"#);
     [surplus, last_counts]
+}
+
+#[test]
+fn setting_outside_its_range_makes_the_header_unusable() {
+    for (name, value) in [
+        ("max_page", 0),
+        ("bins", 0),
+        ("bins", 33),
+        ("pending_cancels", -1),
+    ] {
+        let mut config = config();
+        config[name] = value.into();
+        let trace = notation::trace("pullsync", &config, "");
+        assert_eq!(verdict(&trace), format!("unusable 1 config.{name}"));
+    }
+}
+
+#[test]
+fn argument_outside_its_range_makes_the_step_unusable() {
+    let before = r#"
+        node_new node=a overlay="$00" batches=[] -> null
+        node_new node=b overlay="$80" batches=[] -> null
+        a serve_open peer="$80" ruid=1 handler=h -> {"canceled":false,"replaced":null}
+        a client_open session=e peer="$80" bin=0 from=1 to=1 ruid=1 -> {"frames":"0208010410011801"}
+    "#;
+    // Each line names an argument, and gives a step in which it exceeds its limit, or is a taken or undefined name.
+    let cases = r#"
+        len: bitvector_new vec=v len=1048577
+        bin: interval_key peer="$80" bin=2147483648
+        peer: interval_key peer="$8000" bin=0
+        bin: a bin_index bin=32
+        epoch: a epoch_begin epoch=0
+        limit: a interval_chunks bin=0 from=1 to=1 limit=0 idle=true
+        ruid: a cancel peer="$80" ruid=4294967296
+        peers: a puller_change depth=0 peers=[{"peer":"$80","po":0},{"peer":"$80","po":1}]
+        node: node_new node=a overlay="$00" batches=[]
+        node: c cursors
+        set: interval_last set=a
+        copy: a store_replace copy=p
+        handler: a serve_open peer="$80" ruid=2 handler=h
+        handler: a serve_open peer="$80" ruid=2 handler=auto-2
+        handler: b serve_poll handler=h idle=true
+        session: a client_open session=e peer="$80" bin=0 from=1 to=1 ruid=2
+        session: b client_broken session=e reason=eof
+    "#;
+    for case in cases.trim().lines() {
+        let (argument, step) = case.trim().split_once(": ").unwrap();
+        let trace = trace(&format!("{before}{step} -> null"));
+        assert_eq!(
+            verdict(&trace),
+            format!("unusable 6 args.{argument}"),
+            "{step}"
+        );
+    }
 }

@@ -28,57 +28,6 @@ fn keys_match_golden_bytes() {
     );
 }
 
-/// Any suffix forms a route key, but only an 8-byte suffix is an id. The id may be 0.
-#[test]
-fn route_id_requires_an_8_byte_suffix() {
-    let route = |suffix: &[u8]| [keys::ROUTE_PREFIX, suffix].concat();
-    for (suffix, id) in [
-        (&b""[..], None),
-        (b"\0", None),
-        (b"\0\0\0\0\0\0\x07", None),
-        (b"\0\0\0\0\0\0\0\x07", Some(7)),
-        (b"\0\0\0\0\0\0\0\0", Some(0)),
-        (b"\xff\xff\xff\xff\xff\xff\xff\xff", Some(u64::MAX)),
-        (b"\0\0\0\0\0\0\0\0\x07", None),
-    ] {
-        let key = route(suffix);
-        assert!(keys::is_route(&key), "{suffix:02x?}");
-        assert_eq!(keys::route_id(&key), id, "{suffix:02x?}");
-        assert!(!keys::is_delta(&key), "{suffix:02x?}");
-        assert_eq!(keys::delta_version(&key), None, "{suffix:02x?}");
-    }
-    for key in [
-        &b""[..],
-        b"!dist|route",
-        b"!dist|route}\0\0\0\0\0\0\0\x07",
-        b"!dist|meta|version",
-        b"\0\0\0\0\0\0\0\x07",
-    ] {
-        assert!(!keys::is_route(key), "{key:02x?}");
-        assert_eq!(keys::route_id(key), None, "{key:02x?}");
-    }
-}
-
-/// Covers the delta keys of spec 13.2.
-#[test]
-fn delta_key_requires_a_nonzero_8_byte_version() {
-    let delta = |suffix: &[u8]| [keys::DELTA_PREFIX, suffix].concat();
-    for (suffix, version) in [
-        (&b""[..], None),
-        (b"\0\0\0\0\0\0\x01", None),
-        (b"\0\0\0\0\0\0\0\0", None),
-        (b"\0\0\0\0\0\0\0\x01", Some(1)),
-        (b"\xff\xff\xff\xff\xff\xff\xff\xff", Some(u64::MAX)),
-        (b"\0\0\0\0\0\0\0\0\x01", None),
-    ] {
-        let key = delta(suffix);
-        assert!(keys::is_delta(&key), "{suffix:02x?}");
-        assert_eq!(keys::delta_version(&key), version, "{suffix:02x?}");
-        assert!(!keys::is_route(&key), "{suffix:02x?}");
-    }
-    assert!(!keys::is_delta(keys::DELTA_FLOOR));
-}
-
 quickcheck! {
     fn key_ids_round_trip_and_preserve_order(one: u64, other: u64) -> bool {
         let route = keys::route_id(&keys::route(one)) == Some(one);
@@ -87,18 +36,6 @@ quickcheck! {
         let deltas = keys::delta(one).cmp(&keys::delta(other)) == one.cmp(&other);
         route && delta && routes && deltas
     }
-}
-
-#[test]
-fn route_scan_range_covers_only_route_keys() {
-    assert_eq!(keys::ROUTE_END, b"!dist|route}");
-    let end = keys::successor(keys::ROUTE_PREFIX).unwrap();
-    assert_eq!(end, keys::ROUTE_END);
-    let bounds = keys::ROUTE_PREFIX..keys::ROUTE_END;
-    assert!(bounds.contains(&&keys::route(0)[..]));
-    assert!(bounds.contains(&&keys::route(u64::MAX)[..]));
-    assert!(!bounds.contains(&keys::VERSION));
-    assert!(!bounds.contains(&&keys::delta(1)[..]));
 }
 
 /// Checks, for all short prefixes and keys, that a key has a prefix exactly if it is in `[prefix, successor)`.

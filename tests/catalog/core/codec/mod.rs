@@ -1,13 +1,10 @@
-//! Tests the codecs of keys, records, deltas and tables (spec 2, 3, 4, 13.1 to 13.3).
+//! Tests the stored bytes of keys, records and deltas (spec 2, 3, 13.1, 13.2). The fuzzer and its corpus test malformed ones.
 
 mod deltas;
 mod keys;
-mod malformed;
 mod numbers;
 pub(crate) mod peer;
 mod routes;
-mod sample;
-mod tables;
 
 use bytes::Bytes;
 use concord_catalog::delta::{Change, Delta};
@@ -90,18 +87,6 @@ pub(crate) fn route(level: Level) -> impl Strategy<Value = Route> {
             ..Route::new(id, start, end, group)
         },
     )
-}
-
-/// Generates a possibly invalid route, with one of few ids.
-fn unchecked() -> impl Strategy<Value = Route> {
-    let numbers = (0..12_u64, 0..8_u64, number());
-    let ends = prop::option::of(key());
-    let state = prop_oneof![8 => 0..=3_u8, 1 => any::<u8>()];
-    (numbers, key(), ends, state).prop_map(|((id, group, parent), start, end, state)| Route {
-        state: state.into(),
-        parent: unless_zero(parent),
-        ..Route::new(id, start, end, group)
-    })
 }
 
 /// Generates a valid delta with its changes in any order.

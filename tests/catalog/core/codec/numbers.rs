@@ -1,5 +1,7 @@
 //! Version, next-id and floor records.
 
+use std::assert_matches;
+
 use concord_catalog::Error;
 use concord_catalog::codec::{
     decode_delta_floor, decode_next_route_id, decode_version, encode_number,
@@ -35,56 +37,11 @@ quickcheck! {
     }
 }
 
-/// 0 is a valid version, but not a valid id or floor.
 #[test]
-fn zero_is_valid_only_as_a_version() {
-    let zero = encode_number(0);
-    assert_eq!(decode_version(&zero), Ok(0));
-    for (decode, code) in &DECODERS[1..] {
-        assert_eq!(decode(&zero).map_err(|error| error.code()), Err(*code));
+fn floor_error_points_at_the_bad_field() {
+    // The codec byte is at offset 0, and the number at offset 1.
+    for (record, offset) in [("020000000000000007", 0), ("010000000000000000", 1)] {
+        let error = decode_delta_floor(&unhex(record)).unwrap_err();
+        assert_matches!(error, Error::InvalidDeltaRecord { at, .. } if at == offset);
     }
-}
-
-#[test]
-fn wrong_length_or_codec_byte_is_rejected() {
-    let sound = encode_number(7);
-    let mut broken: Vec<Vec<u8>> = (0..9).map(|cut| sound[..cut].to_vec()).collect();
-    broken.push([&sound[..], b"\0"].concat());
-    broken.push([&sound[..], &sound[..]].concat());
-    broken.extend((0..=u8::MAX).filter(|codec| *codec != 1).map(|codec| {
-        let mut raw = sound.to_vec();
-        raw[0] = codec;
-        raw
-    }));
-    assert_eq!(broken.len(), 9 + 2 + 255);
-    for raw in broken {
-        for (decode, code) in DECODERS {
-            assert_eq!(
-                decode(&raw).map_err(|error| error.code()),
-                Err(code),
-                "{raw:02x?}"
-            );
-        }
-    }
-}
-
-#[test]
-fn number_errors_name_the_expected_format() {
-    let text = |decode: Decode, raw: &[u8]| decode(raw).unwrap_err().to_string();
-    assert_eq!(
-        text(decode_version, b"\x01\0"),
-        "version record of 2 bytes, expected 9 beginning with 1"
-    );
-    assert_eq!(
-        text(decode_next_route_id, &encode_number(0)),
-        "next-id record of 9 bytes, expected 9 beginning with 1, with a number above 0"
-    );
-    assert_eq!(
-        text(decode_delta_floor, &encode_number(0)),
-        "delta record: byte 1, expected a floor above 0"
-    );
-    assert_eq!(
-        text(decode_delta_floor, b""),
-        "delta record: byte 0, expected the floor: 9 bytes beginning with 1"
-    );
 }

@@ -105,41 +105,6 @@ pub(crate) fn invalid_delta(delta: &Delta) -> Option<Code> {
     None
 }
 
-/// Sorts a table into catalog order, or returns the error code.
-pub(crate) fn normalised(routes: &[Route]) -> Result<Vec<Route>, Code> {
-    for (place, route) in routes.iter().enumerate() {
-        if let Some(code) = invalid(route) {
-            return Err(code);
-        }
-        if routes[..place].iter().any(|before| before.id == route.id) {
-            return Err("catalog_duplicate_route_id");
-        }
-    }
-    let mut rest = routes.to_vec();
-    let mut table = Vec::new();
-    while !rest.is_empty() {
-        let least = (0..rest.len())
-            .find(|one| {
-                (0..rest.len()).all(|other| one == &other || precedes(&rest[*one], &rest[other]))
-            })
-            .expect("the order is total");
-        table.push(rest.remove(least));
-    }
-    Ok(table)
-}
-
-fn precedes(one: &Route, other: &Route) -> bool {
-    if one.start != other.start {
-        return one.start < other.start;
-    }
-    match (&one.end, &other.end) {
-        (Some(one), Some(other)) if one != other => one < other,
-        (Some(_), None) => true,
-        (None, Some(_)) => false,
-        _ => one.id < other.id,
-    }
-}
-
 /// Parses a route record without validating the route (spec 3.2, 13.1).
 fn structure(raw: &[u8], level: Level) -> Option<Route> {
     let codec = *raw.first()?;

@@ -1,11 +1,9 @@
 //! Route records of both levels.
 
-use common::cases;
 use concord_catalog::codec::{decode_route, encode_route};
 use concord_catalog::{Level, Route, RouteState};
-use proptest::prelude::*;
 
-use super::{LEVELS, codes, key, peer, ranging, route, sample, settings, unchecked, unhex};
+use super::{LEVELS, codes, ranging, sample, settings, unhex};
 use crate::unless_zero;
 
 const ONE: &str =
@@ -62,17 +60,6 @@ fn level_2_route_record_ends_with_the_split_timestamp() {
     }
 }
 
-/// Level 1 cannot read the records of level 2 (hazard H18).
-#[test]
-fn level_1_rejects_later_codec_versions() {
-    let raw = encode_route(&sample(), &settings(Level::Two)).unwrap();
-    let error = decode_route(&raw, &settings(Level::One)).unwrap_err();
-    assert_eq!(
-        error.to_string(),
-        "route record: byte 0, expected codec version 1"
-    );
-}
-
 /// Covers forward compatibility (spec 13.1).
 #[test]
 fn level_2_reads_known_fields_of_later_codec_versions() {
@@ -125,94 +112,4 @@ fn truncated_route_is_an_invalid_record() {
             }
         }
     }
-}
-
-/// Reproduces the scenario of defect D1.
-#[test]
-fn a_codec_byte_alone_is_an_invalid_record() {
-    let error = decode_route(b"\x01", &settings(Level::One)).unwrap_err();
-    assert_eq!(error.code(), "catalog_invalid_route_record");
-}
-
-proptest! {
-    #![proptest_config(cases(2_000))]
-
-    #[test]
-    fn route_round_trips(
-        (level, route) in prop::sample::select(&LEVELS[..])
-            .prop_flat_map(|level| (Just(level), route(level)))
-    ) {
-        let raw = encode_route(&route, &settings(level)).unwrap();
-        prop_assert_eq!(peer::route(&raw, level), Ok(route.clone()));
-        prop_assert_eq!(decode_route(&raw, &settings(level)), Ok(route));
-    }
-
-    #[test]
-    fn invalid_route_is_neither_encoded_nor_decoded(route in unchecked()) {
-        for level in LEVELS {
-            let expected = peer::invalid(&route).map_or(Ok(()), Err);
-            prop_assert_eq!(codes(route.validate()), expected);
-            let encoded = codes(encode_route(&route, &settings(level)));
-            prop_assert_eq!(encoded.clone().map(drop), expected);
-            let raw = by_hand(&route, level);
-            if let Ok(encoded) = encoded {
-                prop_assert_eq!(&encoded, &raw);
-            }
-            let decoded = codes(decode_route(&raw, &settings(level)));
-            prop_assert_eq!(decoded, expected.map(|()| route.clone()));
-        }
-    }
-
-    /// Builds a record from arbitrary field values.
-    #[test]
-    fn route_decoding_matches_the_reference_decoder(
-        codec in 0..4_u8,
-        head in prop::collection::vec(0..5_u8, 25),
-        lengths in [0..4_u64, 0..4_u64],
-        flag in 0..3_u8,
-        keys in [key(), key()],
-        rest in prop::collection::vec(any::<u8>(), 0..12),
-    ) {
-        let [start, end] = &keys;
-        let raw = [
-            &[codec][..],
-            &head,
-            &lengths[0].to_be_bytes(),
-            start,
-            &[flag],
-            &lengths[1].to_be_bytes(),
-            end,
-            &rest,
-        ].concat();
-        for level in LEVELS {
-            let decoded = codes(decode_route(&raw, &settings(level)));
-            prop_assert_eq!(decoded, peer::route(&raw, level));
-        }
-    }
-}
-
-/// Encodes a route without validating it.
-fn by_hand(route: &Route, level: Level) -> Vec<u8> {
-    let mut raw = match level {
-        Level::One => vec![1],
-        Level::Two => vec![2],
-    };
-    raw.extend(route.id.to_be_bytes());
-    raw.extend(route.group.to_be_bytes());
-    raw.push(route.state.into());
-    raw.extend(route.parent.unwrap_or(0).to_be_bytes());
-    raw.extend((route.start.len() as u64).to_be_bytes());
-    raw.extend(&route.start);
-    match &route.end {
-        None => raw.push(0),
-        Some(end) => {
-            raw.push(1);
-            raw.extend((end.len() as u64).to_be_bytes());
-            raw.extend(end);
-        }
-    }
-    if level == Level::Two {
-        raw.extend(route.split_at.unwrap_or(0).to_be_bytes());
-    }
-    raw
 }

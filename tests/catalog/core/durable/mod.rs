@@ -2,13 +2,10 @@
 //! its other behavior with a reference.
 
 mod deltas;
-mod draws;
-mod events;
 mod growth;
 mod hazards;
 mod reads;
 mod reloads;
-mod renaming;
 mod saves;
 mod split_reads;
 mod splits;

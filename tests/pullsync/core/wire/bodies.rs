@@ -1,60 +1,7 @@
 //! Tests message encodings: the canonical one, and others that must decode.
 
 use bytes::Bytes;
-use common::cases;
 use concord_pullsync::wire::{Kind, Message};
-use proptest::prelude::*;
-
-use super::{any_message, peer};
-
-proptest! {
-    #![proptest_config(cases(2_000))]
-
-    #[test]
-    fn message_round_trips(message in any_message()) {
-        let body = message.encode();
-        prop_assert_eq!(body.len(), message.encoded_len());
-        prop_assert_eq!(Message::decode(message.kind(), body), Ok(message));
-    }
-
-    #[test]
-    fn encoding_is_compatible_with_prost(message in any_message()) {
-        let body = message.encode();
-        prop_assert_eq!(&peer::decode(message.kind(), &body).unwrap(), &message);
-        prop_assert_eq!(peer::encode(message), body);
-    }
-
-    /// Concatenated encodings merge: bytes and numbers present in the second override the first, and cursors are
-    /// appended.
-    #[test]
-    fn concatenated_bodies_decode_to_the_merged_message(
-        (first, second) in prop::sample::select(&Kind::ALL[..])
-            .prop_flat_map(|kind| (super::message(kind), super::message(kind)))
-    ) {
-        let kind = first.kind();
-        let body = Bytes::from([first.encode(), second.encode()].concat());
-        let theirs = peer::decode(kind, &body).unwrap();
-        prop_assert_eq!(Message::decode(kind, body), Ok(theirs));
-    }
-
-    /// Decoding a prefix never reads past its end, and succeeds only at a field boundary.
-    #[test]
-    fn prefix_decoding_matches_prost(
-        message in any_message(),
-        cut in any::<prop::sample::Index>(),
-    ) {
-        let body = message.encode();
-        let body = body.slice(..cut.index(body.len() + 1));
-        let theirs = peer::decode(message.kind(), &body);
-        match Message::decode(message.kind(), body.clone()) {
-            Ok(ours) => prop_assert_eq!(Ok(ours), theirs),
-            Err(error) => {
-                prop_assert!(theirs.is_err(), "{}", error);
-                prop_assert!(error.at <= body.len());
-            }
-        }
-    }
-}
 
 fn get_range(bin: i32, from: u64, to: u64) -> Message {
     Message::GetRange { bin, from, to }

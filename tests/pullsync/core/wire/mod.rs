@@ -1,10 +1,9 @@
-//! Messages and frames (spec 6).
+//! Tests the bytes and limits of messages and frames (spec 6). The fuzzer and its corpus compare the decoders with prost.
 
 mod bodies;
 mod frames;
 pub(crate) mod peer;
 mod refused;
-mod typed;
 
 use bytes::Bytes;
 use concord_pullsync::wire::{Kind, Message};
@@ -41,11 +40,6 @@ pub(crate) fn message(kind: Kind) -> BoxedStrategy<Message> {
             .boxed(),
         Kind::Cancel => ruid().prop_map(|ruid| Message::Cancel { ruid }).boxed(),
     }
-}
-
-/// Generates a message of any kind.
-pub(crate) fn any_message() -> impl Strategy<Value = Message> {
-    prop::sample::select(&Kind::ALL[..]).prop_flat_map(message)
 }
 
 fn number() -> impl Strategy<Value = u64> {

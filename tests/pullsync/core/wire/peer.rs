@@ -1,4 +1,4 @@
-//! The pullsync messages as prost encodes and decodes them, for comparison.
+//! The pullsync messages as prost decodes them, for comparison.
 //!
 //! Prost is stricter than spec 6 in four ways: tags have 32 bits, the tenth byte of a varint is at most 1, a group must
 //! end with the number that it began with, and at most a hundred groups may be open.
@@ -110,34 +110,6 @@ pub(crate) fn understood(mut message: Message) -> Message {
         _ => {}
     }
     message
-}
-
-/// Encodes a message with prost.
-pub(crate) fn encode(message: Message) -> Vec<u8> {
-    match message {
-        Message::Syn => Syn {}.encode_to_vec(),
-        // The prost definition has no epochs.
-        Message::Ack { cursors } | Message::AckWithEpochs { cursors, .. } => {
-            Ack { cursors }.encode_to_vec()
-        }
-        Message::Ruid { ruid } | Message::Cancel { ruid } => Ruid { ruid }.encode_to_vec(),
-        Message::GetRange { bin, from, to } => GetRange { bin, from, to }.encode_to_vec(),
-        Message::Offer {
-            topmost, hashes, ..
-        } => Offer { topmost, hashes }.encode_to_vec(),
-        Message::Want { bit_vector } => Want { bit_vector }.encode_to_vec(),
-        Message::Delivery {
-            address,
-            data,
-            stamp,
-            ..
-        } => Delivery {
-            address,
-            data,
-            stamp,
-        }
-        .encode_to_vec(),
-    }
 }
 
 /// Returns whether prost's error comes from a rule that spec 6 does not have.
