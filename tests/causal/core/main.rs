@@ -3,6 +3,7 @@
 mod buffer;
 mod clock;
 mod codec;
+mod defects;
 mod framed;
 mod fuzz;
 mod identity;

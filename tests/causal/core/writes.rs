@@ -8,8 +8,8 @@ use concord_causal::replay::{
 };
 use concord_causal::{Clock, Group, Node};
 
-/// Returns a new node of a group of two.
-fn node(strategies: Strategies) -> State {
+/// Returns a new node a of the group of a and b, in the text profile.
+pub(crate) fn node(strategies: Strategies) -> State {
     let settings = Settings {
         profile: Profile::Text,
         group: Group::new(["a".into(), "b".into()]).expect("the names are legal"),
