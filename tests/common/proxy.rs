@@ -1,51 +1,11 @@
-//! A loopback proxy that injects seeded faults until it is healed.
+//! Loopback proxies that slow down, redirect or break connections.
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
-
-use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
-
-/// Decides when a proxy injects a fault.
-pub struct Faults {
-    rng: Mutex<ChaCha8Rng>,
-    healed: AtomicBool,
-}
-
-impl Faults {
-    pub fn new(seed: u64) -> Arc<Self> {
-        Arc::new(Self {
-            rng: Mutex::new(ChaCha8Rng::seed_from_u64(seed)),
-            healed: AtomicBool::new(false),
-        })
-    }
-
-    /// Returns a random number in `0..below`.
-    pub fn draw(&self, below: u64) -> u64 {
-        self.rng
-            .lock()
-            .expect("not poisoned")
-            .random_range(0..below)
-    }
-
-    /// Returns true with probability `1 / n`, and never once healed.
-    pub fn one_in(&self, n: u64) -> bool {
-        !self.is_healed() && self.draw(n) == 0
-    }
-
-    /// Stops injecting faults.
-    pub fn heal(&self) {
-        self.healed.store(true, Ordering::SeqCst);
-    }
-
-    pub fn is_healed(&self) -> bool {
-        self.healed.load(Ordering::SeqCst)
-    }
-}
 
 /// Accepts connections until it is dropped.
 pub struct Proxy {
@@ -96,26 +56,6 @@ impl Proxy {
                 scope.spawn(|| forward(&client, &server));
                 forward(&server, &client)
             })
-        })
-    }
-
-    /// Forwards to `target`, cuts each connection after a random number of bytes, and counts the cuts.
-    pub fn cutting(target: SocketAddr, faults: Arc<Faults>, cuts: Arc<AtomicU64>) -> Self {
-        Self::new(move |client| {
-            let server = TcpStream::connect(target)?;
-            // Shared by both directions, and sometimes too small for the handshake.
-            let budget = AtomicI64::new(faults.draw(16 << faults.draw(14)).cast_signed());
-            let forward = |from: &TcpStream, to: &TcpStream| {
-                // The nodes see any error as a closed connection.
-                let _ = copy_until_cut(from, to, &budget, &faults, &cuts);
-                let _ = from.shutdown(Shutdown::Both);
-                let _ = to.shutdown(Shutdown::Both);
-            };
-            thread::scope(|scope| {
-                scope.spawn(|| forward(&client, &server));
-                forward(&server, &client);
-            });
-            Ok(())
         })
     }
 
@@ -248,33 +188,5 @@ impl Link {
             // This fails only if the connection is already closed.
             let _ = client.shutdown(Shutdown::Both);
         }
-    }
-}
-
-fn copy_until_cut(
-    mut from: &TcpStream,
-    mut to: &TcpStream,
-    budget: &AtomicI64,
-    faults: &Faults,
-    cuts: &AtomicU64,
-) -> io::Result<()> {
-    to.set_nodelay(true)?;
-    let mut block = [0; 4096];
-    loop {
-        let read = from.read(&mut block)?;
-        if read == 0 {
-            return Ok(());
-        }
-        let size = i64::try_from(read).expect("at most one block");
-        let left = budget.fetch_sub(size, Ordering::SeqCst);
-        if left < size && !faults.is_healed() {
-            // If the budget was negative, the other direction has counted this cut.
-            if let Ok(left) = usize::try_from(left) {
-                to.write_all(&block[..left])?;
-                cuts.fetch_add(1, Ordering::SeqCst);
-            }
-            return Ok(());
-        }
-        to.write_all(&block[..read])?;
     }
 }

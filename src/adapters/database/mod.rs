@@ -3,7 +3,7 @@
 //! Synced writes survive a crash of the process or the machine (CTR-13). Each write is atomic, and never survives
 //! without the writes before it. A file that is not an intact database of the right format is rejected by name and left
 //! unchanged. This assumes redb 5 on storage that honours flushes; every page is verified whenever it is read. Tested with
-//! killed processes and on a simulated disk (`tests/counter/node/{kill,disk,storage}.rs`).
+//! killed processes (`tests/nodes/faults`) and on a simulated disk (`tests/counter/node/disk.rs`).
 
 mod deferred;
 pub(crate) mod file;

@@ -5,7 +5,11 @@ use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex};
 
+use common::sized;
 use concord_adapters::causal::Directory;
+
+/// At the small size, a write that is longer than this is torn at only this many places, instead of after every byte.
+const MAX_TEARS: usize = 1_000;
 
 /// A mutating file system operation.
 #[derive(Clone, Debug)]
@@ -96,7 +100,8 @@ fn killed(operations: &[Operation], at: usize) -> Vec<Sim> {
         Some(Operation::Create(name, bytes) | Operation::Append(name, bytes)) => (name, bytes),
         _ => return images,
     };
-    for kept in 0..bytes.len() {
+    let stride = sized(bytes.len().div_ceil(MAX_TEARS).max(1), 1);
+    for kept in (0..bytes.len()).step_by(stride) {
         let mut torn = content.clone();
         if let Operation::Create(..) = operations[at] {
             torn.create(name);

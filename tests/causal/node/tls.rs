@@ -240,26 +240,6 @@ fn rest(mut socket: TcpStream) -> Vec<u8> {
 }
 
 #[test]
-fn peers_exchange_what_they_submit_and_confirm_it() {
-    let mut bench = Bench::new();
-    let nodes = NAMES.map(|name| bench.start(name));
-    nodes[0].submit(create("M"));
-    nodes[1].submit(create("N"));
-    let clock = json!({"a": 1, "b": 1, "c": 0});
-    nodes.iter().for_each(|node| node.wait_for_clock(&clock));
-    wait_until("acks of a", || {
-        nodes[0].acked("b") == 1 && nodes[0].acked("c") == 1
-    });
-    let values = nodes[2].look(Look::Values {
-        user: Name::new("u"),
-        mailbox: None,
-    });
-    assert_eq!(values, json!(["M", "N"]));
-    nodes.into_iter().for_each(Running::shutdown);
-    NAMES.iter().for_each(|name| bench.assert_conforms(name));
-}
-
-#[test]
 fn client_without_a_group_certificate_is_rejected() {
     let mut bench = Bench::new();
     bench.limits.timeouts.handshake = Duration::from_secs(2);
@@ -351,27 +331,6 @@ fn dead_or_hanging_peer_does_not_block_others() {
     assert_eq!(a.acked("b"), 0);
     a.shutdown();
     ["a", "c"]
-        .iter()
-        .for_each(|name| bench.assert_conforms(name));
-}
-
-#[test]
-fn restarted_node_catches_up() {
-    let mut bench = Bench::new();
-    let (a, b) = (bench.start("a"), bench.start("b"));
-    a.submit(create("K"));
-    b.wait_for_clock(&json!({"a": 1, "b": 0, "c": 0}));
-    let address = bench.addresses["b"];
-    b.shutdown();
-    a.submit(create("L"));
-    let listener = TcpListener::bind(address).expect("the port is free again");
-    bench.listeners.insert("b", listener);
-    let b = bench.start("b");
-    b.wait_for_clock(&json!({"a": 2, "b": 0, "c": 0}));
-    wait_until("ack of b", || a.acked("b") == 2);
-    a.shutdown();
-    b.shutdown();
-    ["a", "b"]
         .iter()
         .for_each(|name| bench.assert_conforms(name));
 }

@@ -5,7 +5,6 @@ mod clusters;
 mod disk;
 mod durability;
 mod failed_syncs;
-mod kill;
 mod log;
 mod migration;
 mod node;

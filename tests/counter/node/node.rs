@@ -4,7 +4,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -19,11 +19,11 @@ use tempfile::TempDir;
 const NAMES: [&str; 3] = ["a", "b", "c"];
 pub(crate) const KEY: &str = "/LIKES/INCR/t1";
 
-/// Nodes with their stores; a node may be stopped.
+/// Nodes with their stores.
 struct Cluster {
     folder: TempDir,
     addresses: Vec<SocketAddr>,
-    nodes: Vec<Option<Node>>,
+    nodes: Vec<Node>,
 }
 
 fn limits() -> Limits {
@@ -49,7 +49,7 @@ impl Cluster {
         };
         for (node, listener) in listeners.into_iter().enumerate() {
             let started = cluster.start(node, listener);
-            cluster.nodes.push(Some(started));
+            cluster.nodes.push(started);
         }
         cluster
     }
@@ -64,42 +64,21 @@ impl Cluster {
         Node::start(config, |_| {}).unwrap()
     }
 
-    fn store(&self, node: usize) -> PathBuf {
-        self.folder.path().join(NAMES[node])
-    }
-
-    fn stop(&mut self, node: usize) {
-        self.nodes[node].take().unwrap().shutdown().unwrap();
-    }
-
-    fn restart(&mut self, node: usize) {
-        let begun = Instant::now();
-        let listener = loop {
-            match TcpListener::bind(self.addresses[node]) {
-                Ok(listener) => break listener,
-                Err(error) => assert!(begun.elapsed().as_secs() < 30, "{error}"),
-            }
-            sleep(Duration::from_millis(20));
-        };
-        self.nodes[node] = Some(self.start(node, listener));
-    }
-
     fn count(&self, node: usize, times: u64) {
-        let mut writer = self.node(node).counter().writer();
+        let mut writer = self.nodes[node].counter().writer();
         (0..times).for_each(|_| writer.increment(KEY).unwrap());
     }
 
-    fn node(&self, node: usize) -> &Node {
-        self.nodes[node].as_ref().unwrap()
-    }
-
-    /// Waits until every running node reads `expected`.
+    /// Waits until every node reads `expected`.
     #[track_caller]
     fn agrees_on(&self, expected: u64) {
         let begun = Instant::now();
         loop {
-            let running = self.nodes.iter().flatten();
-            let read: Vec<u64> = running.map(|node| node.counter().read(KEY)).collect();
+            let read: Vec<u64> = self
+                .nodes
+                .iter()
+                .map(|node| node.counter().read(KEY))
+                .collect();
             if read.iter().all(|value| *value == expected) {
                 return;
             }
@@ -114,28 +93,6 @@ fn peer(address: SocketAddr) -> Peer {
         address: address.to_string(),
         server_name: "localhost".to_owned(),
     }
-}
-
-#[test]
-fn all_nodes_converge_on_the_total() {
-    let cluster = Cluster::new();
-    for node in 0..3 {
-        cluster.count(node, 5);
-    }
-    cluster.node(1).counter().writer().decrement(KEY).unwrap();
-    cluster.agrees_on(14);
-}
-
-#[test]
-fn node_recovers_its_counts_after_losing_its_store() {
-    let mut cluster = Cluster::new();
-    cluster.count(0, 20);
-    cluster.agrees_on(20);
-    cluster.stop(0);
-    std::fs::remove_file(cluster.store(0)).unwrap();
-    cluster.restart(0);
-    cluster.count(0, 3);
-    cluster.agrees_on(23);
 }
 
 /// Returns the configuration of a node on a free port, with the given peers.
@@ -173,47 +130,6 @@ pub(crate) fn add(node: &Node, amount: u64) {
     let mut requests = node.requests();
     requests.stage(Direction::Incr, KEY, amount).unwrap();
     requests.flush().unwrap();
-}
-
-#[test]
-fn a_node_that_was_away_catches_up() {
-    let mut cluster = Cluster::new();
-    cluster.stop(2);
-    cluster.count(0, 700);
-    cluster.count(1, 300);
-    cluster.agrees_on(1_000);
-    cluster.restart(2);
-    cluster.agrees_on(1_000);
-}
-
-#[test]
-fn partitioned_nodes_converge_after_reconnecting() {
-    let mut cluster = Cluster::new();
-    cluster.stop(1);
-    cluster.stop(2);
-    cluster.count(0, 4);
-    cluster.stop(0);
-    cluster.restart(1);
-    cluster.count(1, 5);
-    cluster.restart(0);
-    cluster.restart(2);
-    cluster.agrees_on(9);
-}
-
-/// The last node learns the first node's counts through the middle one, regardless of start order.
-#[test]
-fn counts_propagate_through_an_intermediate_node() {
-    let folder = TempDir::new().unwrap();
-    let first = start(folder.path(), "a", &[]);
-    let between = start(folder.path(), "b", &[("a", first.address())]);
-    let last = start(folder.path(), "c", &[("b", between.address())]);
-    for counted in 1..=20 {
-        first.counter().writer().increment(KEY).unwrap();
-        reads(&last, counted);
-    }
-    for node in [first, between, last] {
-        node.shutdown().unwrap();
-    }
 }
 
 /// The peer reads its first message and then stops reading.

@@ -71,14 +71,12 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     entries.map(read).collect()
 }
 
-/// Lets `a` submit 20 messages, kills it, and zeroes the second sector of its journal.
-fn write_and_damage(home: &Home, mut a: Node, is_replicated: bool) {
+/// Lets `a` replicate 20 messages to `b`, kills it, and zeroes the second sector of its journal.
+fn write_and_damage(home: &Home, mut a: Node) {
     for number in 0..20 {
         a.ask("create", &create(number));
     }
-    if is_replicated {
-        await_status(&mut a, "/acked/b", 20);
-    }
+    await_status(&mut a, "/acked/b", 20);
     a.kill();
     let path = home.node("a").join("journal.1");
     let mut journal = fs::read(&path).expect("a journal");
@@ -90,7 +88,7 @@ fn write_and_damage(home: &Home, mut a: Node, is_replicated: bool) {
 fn damaged_node_refuses_without_a_peer_and_repairs_with_one() {
     let home = Home::new();
     let (_b, b) = start(&home, "b", &[("a", NOWHERE)], &[]);
-    write_and_damage(&home, start(&home, "a", &[("b", &b)], &[]).0, true);
+    write_and_damage(&home, start(&home, "a", &[("b", &b)], &[]).0);
     let damaged = files(&home.node("a"));
     spawn(&home, "a", &[("b", NOWHERE)], &[]).ends_with(2, "no peer is reachable");
     assert_eq!(files(&home.node("a")), damaged);
@@ -109,27 +107,11 @@ fn damaged_node_refuses_without_a_peer_and_repairs_with_one() {
 }
 
 #[test]
-fn unreplicated_loss_must_be_accepted() {
-    let home = Home::new();
-    write_and_damage(&home, start(&home, "a", &[("b", NOWHERE)], &[]).0, false);
-    let (mut peer, b) = start(&home, "b", &[("a", NOWHERE)], &[]);
-    let damaged = files(&home.node("a"));
-    spawn(&home, "a", &[("b", &b)], &[]).ends_with(2, "no peer has them");
-    assert_eq!(files(&home.node("a")), damaged);
-
-    let (mut a, _) = start(&home, "a", &[("b", &b)], &["--accept-loss"]);
-    let kept = mailboxes(&mut a);
-    // The messages that wait for the lost ones do not hold up new ones.
-    a.ask("create", &create(20));
-    await_status(&mut peer, "/clock/a", kept + 1);
-}
-
-#[test]
 fn requests_fail_until_every_peer_was_asked() {
     let home = Home::new();
     let (_b, b) = start(&home, "b", &[("a", NOWHERE), ("c", NOWHERE)], &[]);
     let without_c = [("b", &*b), ("c", NOWHERE)];
-    write_and_damage(&home, start(&home, "a", &without_c, &[]).0, true);
+    write_and_damage(&home, start(&home, "a", &without_c, &[]).0);
     let mut repairing = None;
     for _ in 0..2 {
         repairing.take().map(|(a, _)| Node::kill(a));

@@ -3,7 +3,6 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -106,10 +105,9 @@ pub(super) fn listening(node: &mut Node) -> String {
     ready["listen"].as_str().expect("an address").to_owned()
 }
 
-/// Waits until every node has all messages and knows that its peers do. Returns the clock and the elapsed time.
-pub(super) fn converged(nodes: &mut [Node]) -> (Value, Duration) {
-    let begun = Instant::now();
-    let clock = until(|| {
+/// Waits until every node has all messages and knows that its peers do. Returns the clock.
+pub(super) fn converged(nodes: &mut [Node]) -> Value {
+    until(|| {
         let found: Vec<Value> = nodes
             .iter_mut()
             .map(|node| node.ask("status", &json!({})))
@@ -122,8 +120,7 @@ pub(super) fn converged(nodes: &mut [Node]) -> (Value, Duration) {
             true => Ok(clock.clone()),
             false => Err(format!("{found:?}")),
         }
-    });
-    (clock, begun.elapsed())
+    })
 }
 
 pub(super) fn text(path: &Path) -> &str {

@@ -1,4 +1,5 @@
-//! The clients of three nodes see a causally consistent set, despite kills and faulty links.
+//! The clients of three nodes see a causally consistent set, and the nodes record conforming traces, despite kills
+//! and breaking connections.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,12 +13,14 @@ use serde_json::{Value, json};
 
 use super::Cluster;
 use super::group::{NAMES, Node, concord, converged, text};
-use super::link::Link;
+use super::together::check_together;
 
 /// Each user has a set, so users are the keys of the history.
 const USERS: [&str; 2] = ["u", "v"];
 /// The number of calls after which a client kills its node.
 const KILL_INTERVAL: u64 = 40;
+/// The number of bytes after which a connection breaks. It admits a handshake and a few messages.
+const QUOTA: usize = 4 << 10;
 
 /// The only client of one node. It records its calls in the format of `concord history`.
 struct Session<'a> {
@@ -60,7 +63,7 @@ impl Session<'_> {
     /// Adds new elements, removes those that it has read, and reads. Returns the node, which still runs.
     fn run(&mut self, cluster: &Cluster, seed: u64) -> Node {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let mut node = cluster.ready(self.name);
+        let mut node = cluster.start(self.name);
         for number in 1..sized(2, 4) * KILL_INTERVAL {
             let user = *USERS.choose(&mut rng).unwrap();
             let mut reads = self
@@ -80,7 +83,7 @@ impl Session<'_> {
             }
             if number % KILL_INTERVAL == 0 {
                 self.complete(node.kill().pop());
-                node = cluster.ready(self.name);
+                node = cluster.start(self.name);
             } else {
                 self.complete(Some(node.hear()));
             }
@@ -106,7 +109,10 @@ fn check(cluster: &Cluster, records: &[Value]) -> (Option<i32>, Value) {
 #[test]
 fn client_histories_are_causally_consistent() {
     let seed = seed();
-    let cluster = &Cluster::new(seed);
+    let cluster = &Cluster::new();
+    for link in cluster.links.values() {
+        link.set_quota(Some(QUOTA));
+    }
     let clock = AtomicU64::new(0);
     let mut sessions = NAMES.map(|name| Session {
         name,
@@ -119,14 +125,18 @@ fn client_histories_are_causally_consistent() {
         let clients = Vec::from_iter(clients).into_iter();
         clients.map(|client| client.join().unwrap()).collect()
     });
-    cluster.links.values().for_each(Link::heal);
+    for link in cluster.links.values() {
+        link.set_quota(None);
+    }
     converged(&mut nodes);
     for (session, mut node) in sessions.iter_mut().zip(nodes) {
         for user in USERS {
             session.invoke(&mut node, "final-read", user, None);
             session.complete(Some(node.hear()));
         }
+        node.close();
     }
+    check_together(&cluster.home);
 
     let mut records = sessions.map(|session| session.records).concat();
     let (code, report) = check(cluster, &records);

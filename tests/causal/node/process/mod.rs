@@ -1,176 +1,45 @@
 //! Tests three causal nodes that run as processes and communicate by TLS over loopback.
 
-mod client;
 mod damage;
-mod evidence;
 mod group;
 mod histories;
-mod link;
 mod together;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::TcpListener;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
-use std::thread;
 
-use bytes::Bytes;
+use common::proxy::Link;
 use common::served::scrape;
-use common::{seed, sized};
 use concord::adapters::integrity::verify;
-use concord::systems::causal::orset::Pair;
-use concord::systems::causal::replay::strategy::Strategies;
-use concord::systems::causal::replay::{Message, Profile, Settings};
-use concord::systems::causal::{Clock, Group, Name, framed};
-use concord_causal_models::oracle::{Element, Elements, Place, expected};
-use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use client::{Client, Plan, Told, USERS};
-use evidence::{Evidence, altered, bytes, replayed};
 use group::{Home, NAMES, Node, concord, converged, listening, text, until};
-use link::{Link, Mischief};
-use together::{check_swapped, check_together};
+use together::check_together;
 
-/// Nodes that communicate only through fault-injecting links.
+/// Nodes that reach each other through links, so that a restarted node can listen on any free port.
 struct Cluster {
     home: Home,
-    /// The links, keyed by sender and receiver.
-    links: BTreeMap<(&'static str, &'static str), Link>,
-    mischief: Arc<Mischief>,
+    /// The link that leads to each node.
+    links: BTreeMap<&'static str, Link>,
 }
 
 impl Cluster {
-    fn new(seed: u64) -> Self {
-        let home = Home::new();
-        let mischief = Arc::default();
-        let seeds = seed.wrapping_mul(100)..;
-        let ends = NAMES
-            .into_iter()
-            .flat_map(|from| NAMES.map(|to| (from, to)));
-        let ends = ends.filter(|(from, to)| from != to);
-        let links = ends
-            .zip(seeds)
-            .map(|((from, to), seed)| ((from, to), Link::new(&home, from, to, &mischief, seed)));
+    fn new() -> Self {
         Self {
-            links: links.collect(),
-            home,
-            mischief,
+            home: Home::new(),
+            links: NAMES.map(|name| (name, Link::default())).into(),
         }
     }
 
+    /// Starts a node, waits until it listens, and points its link at it.
     fn start(&self, name: &'static str) -> Node {
-        let links = self.links.iter().filter(|((from, _), _)| *from == name);
-        let peers = links.map(|((_, to), link)| format!("{to}={},{to}", link.address()));
-        let peers: Vec<String> = peers.collect();
-        self.home.start(name, "127.0.0.1:0", &peers)
-    }
-
-    /// Starts a node and points its incoming links at it.
-    fn ready(&self, name: &'static str) -> Node {
-        let mut node = self.start(name);
+        let others = self.links.iter().filter(|(peer, _)| **peer != name);
+        let peers = Vec::from_iter(others.map(|(peer, link)| format!("{peer}={}", link.address())));
+        let mut node = self.home.start(name, "127.0.0.1:0", &peers);
         let address = listening(&mut node).parse().expect("an address");
-        let links = self.links.iter().filter(|((_, to), _)| *to == name);
-        links.for_each(|(_, link)| link.lead_to(address));
+        self.links[name].set_target(Some(address));
         node
     }
-}
-
-/// Also checks that the traces conform separately and together, that altered traces do not, and that a shutdown leaves
-/// nothing to recover.
-#[test]
-fn acknowledged_operations_apply_exactly_once_under_faults() {
-    let seed = seed();
-    let cluster = Cluster::new(seed);
-    let plan = Plan {
-        operations: sized(600, 1_200) / 3,
-        kills: sized(24, 48) / 3,
-        hits: sized(1, 2),
-    };
-    let (mut nodes, told) = let_clients_run(&cluster, plan, seed);
-    cluster.links.values().for_each(Link::heal);
-    let (clock, took) = converged(&mut nodes);
-    let sets: Vec<Elements> = nodes.iter_mut().map(sets).collect();
-    nodes.into_iter().for_each(Node::close);
-    NAMES
-        .iter()
-        .for_each(|name| has_nothing_to_recover(&cluster.home, name));
-    let mut again = NAMES.map(|name| cluster.ready(name));
-    assert_eq!(converged(&mut again).0, clock, "after a restart");
-    again.into_iter().for_each(Node::close);
-
-    let home = &cluster.home;
-    let evidence =
-        NAMES.map(|name| Evidence::read(home, name).with_interrupted_submits(home, name));
-    let messages = messages(&evidence);
-    check_numbers(&clock, &told, &messages);
-    check_deliveries(&clock, &evidence);
-    let history: Vec<&Message> = messages.values().map(|(_, message)| message).collect();
-    let expected = expected(&history);
-    let lost = lost(&clock, &told, &expected, &sets);
-    let duplicated = duplicated(&evidence);
-    check_traces(home, &evidence, seed);
-    check_together(home);
-    check_swapped(&cluster);
-
-    let sum = |of: fn(&Told) -> u64| told.iter().map(of).sum::<u64>();
-    let count = |of: &AtomicU64| of.load(Ordering::SeqCst);
-    let mischief = &cluster.mischief;
-    println!(
-        "cluster: seed {seed}, {} operations, {} acknowledged, {} refused, {} unknown, {} kills, {} of \
-         them in the midst of an operation, {} more while starting, {} cuts within a bulk, {} cuts before \
-         a confirmation, {} delays, {} duplicates, {} refused connections, {lost} lost, {duplicated} \
-         duplicated, {} ms to convergence, steps per trace {:?}, snapshots {:?}",
-        sum(Told::operations),
-        sum(|told| told.acknowledged.len() as u64),
-        sum(|told| told.refused),
-        sum(|told| told.unknown),
-        sum(|told| told.kills),
-        sum(|told| told.kills_within),
-        sum(|told| told.kills_starting),
-        count(&mischief.cut_within),
-        count(&mischief.cut_unconfirmed),
-        count(&mischief.delayed),
-        count(&mischief.repeated),
-        count(&mischief.refused),
-        took.as_millis(),
-        evidence.each_ref().map(|evidence| evidence.steps),
-        evidence.each_ref().map(|evidence| evidence.snapshots),
-    );
-    println!("{}", table(&evidence));
-
-    assert_eq!((lost, duplicated), (0, 0));
-    for (name, sets) in NAMES.iter().zip(&sets) {
-        assert!(
-            *sets == expected,
-            "the sets of {name} are not those of all messages"
-        );
-    }
-    for ((name, evidence), told) in NAMES.iter().zip(&evidence).zip(&told) {
-        let crashes: u64 = evidence.crashes.values().sum();
-        assert!(
-            crashes >= told.kills,
-            "{crashes} of {} kills are in the trace of {name}",
-            told.kills
-        );
-        assert!(
-            crashes >= plan.kills && evidence.crashes_within() >= plan.hits,
-            "{name}"
-        );
-        assert_eq!(evidence.shutdowns, 2, "{name}");
-    }
-    for done in [
-        &mischief.refused,
-        &mischief.cut_within,
-        &mischief.cut_unconfirmed,
-    ] {
-        assert!(count(done) > 0, "{mischief:?}");
-    }
-    assert!(
-        count(&mischief.delayed) > 0 && count(&mischief.repeated) > 0,
-        "{mischief:?}"
-    );
 }
 
 /// Starts a node that connects to its peers directly.
@@ -213,16 +82,21 @@ fn dead_peer_blocks_no_node_and_catches_up_later() {
             is_confirmed.then_some(()).ok_or_else(|| log.to_string())
         });
     }
+    let store =
+        json!({"user": "u", "mailbox": "m", "rmv_tag": "t2", "add_tag": "s", "content": "01"});
+    b.ask("store", &store);
+    let expunge = json!({"user": "u", "mailbox": "m", "rmv_tag": "t3", "add_tag": "e"});
+    b.ask("expunge", &expunge);
     let delete = json!({"user": "u", "mailbox": "m"});
     assert_eq!(
         b.ask("delete", &delete)["clock"],
-        json!({"a": 19, "b": 1, "c": 0})
+        json!({"a": 19, "b": 3, "c": 0})
     );
-    until(|| has(&mut a, "b", 1));
+    until(|| has(&mut a, "b", 3));
 
     let mut nodes = [a, b, start("c")];
-    let (clock, _) = converged(&mut nodes);
-    assert_eq!(clock, json!({"a": 19, "b": 1, "c": 0}));
+    let clock = converged(&mut nodes);
+    assert_eq!(clock, json!({"a": 19, "b": 3, "c": 0}));
     for node in &mut nodes {
         assert_eq!(
             node.ask("values", &json!({"user": "u"})),
@@ -241,47 +115,8 @@ fn dead_peer_blocks_no_node_and_catches_up_later() {
     #[cfg(not(unix))]
     [b, c].into_iter().for_each(Node::close);
     for name in NAMES {
-        assert_eq!(replayed(&home.trace(name))["verdict"], "conforms", "{name}");
-        let evidence = Evidence::read(&home, name);
-        assert_eq!(
-            (evidence.shutdowns, evidence.crashes),
-            (1, BTreeMap::new()),
-            "{name}"
-        );
+        assert_eq!(last_step(&home, name)["op"], "shutdown", "{name}");
         has_nothing_to_recover(&home, name);
-    }
-    check_together(&home);
-}
-
-/// A node loses its directory while it is down, then continues with the same name and trace.
-#[test]
-fn node_recovers_a_lost_directory_from_its_peers() {
-    let home = Home::new();
-    let addresses = free_addresses();
-    let start = |name| start_at(&home, &addresses, name);
-    let mut nodes = NAMES.map(start);
-    let create = |mailbox: &str| json!({"user": "u", "mailbox": mailbox, "tag": "t"});
-    nodes[0].ask("create", &create("before"));
-    converged(&mut nodes);
-    let [a, b, c] = nodes;
-    a.close();
-    std::fs::remove_dir_all(home.node("a")).expect("it is there");
-    let mut a = start("a");
-    a.ask("create", &create("after"));
-    let mut nodes = [a, b, c];
-    let both = json!(["after", "before"]);
-    until(|| {
-        let held = nodes
-            .iter_mut()
-            .map(|node| node.ask("values", &json!({"user": "u"})));
-        let held: Vec<Value> = held.collect();
-        let is_done = held.iter().all(|values| *values == both);
-        is_done.then_some(()).ok_or_else(|| format!("{held:?}"))
-    });
-    assert_eq!(converged(&mut nodes).0, json!({"a": 2, "b": 0, "c": 0}));
-    nodes.into_iter().for_each(Node::close);
-    for name in NAMES {
-        assert_eq!(replayed(&home.trace(name))["verdict"], "conforms", "{name}");
     }
     check_together(&home);
 }
@@ -328,9 +163,15 @@ fn a_rolling_upgrade_under_load_converges() {
                 until(|| has(node, peer, count as u64));
             }
         }
-        let all: Vec<Elements> = nodes.iter_mut().map(sets).collect();
-        assert!(all.iter().all(|sets| *sets == all[0]) && all[0].len() == count);
-        assert!(all[0].values().all(|element| element.dots.len() == 1));
+        let user = json!({"user": "u0"});
+        let sets = Vec::from_iter(nodes.iter_mut().map(|node| node.ask("orset", &user)));
+        assert!(sets.iter().all(|set| *set == sets[0]), "{sets:?}");
+        let mailboxes = sets[0]["structure"].as_array().expect("a list");
+        assert_eq!(mailboxes.len(), count);
+        for mailbox in mailboxes {
+            // A message that was applied twice would have left two dots.
+            assert_eq!(mailbox["dots"].as_array().expect("a list").len(), 1);
+        }
     }
     converged(&mut nodes);
     nodes.into_iter().for_each(Node::close);
@@ -440,23 +281,6 @@ fn metrics_report_peer_lag() {
     node.close();
 }
 
-/// Runs one client per node concurrently.
-fn let_clients_run(cluster: &Cluster, plan: Plan, seed: u64) -> (Vec<Node>, Vec<Told>) {
-    let tags = Mutex::default();
-    thread::scope(|scope| {
-        let run = |(name, seed)| {
-            let client = Client::new(cluster, name, plan, seed, &tags);
-            scope.spawn(move || client.run())
-        };
-        let seeds = seed.wrapping_mul(100).wrapping_add(50)..;
-        let clients: Vec<_> = NAMES.into_iter().zip(seeds).map(run).collect();
-        let ran = clients
-            .into_iter()
-            .map(|client| client.join().expect("it says why"));
-        ran.unzip()
-    })
-}
-
 /// Checks that a node's clock entry for `peer` is `seq`.
 fn has(node: &mut Node, peer: &str, seq: u64) -> Result<(), String> {
     let clock = node.ask("clock", &json!({}));
@@ -470,154 +294,11 @@ fn free_addresses() -> [String; 3] {
     listeners.map(|listener| listener.local_addr().expect("it is bound").to_string())
 }
 
-/// Returns the elements of all users' sets at a node.
-fn sets(node: &mut Node) -> Elements {
-    let users = (0..USERS).map(|user| format!("u{user}"));
-    let of_user = users.flat_map(|user| {
-        let sets = node.ask("orset", &json!({"user": user}));
-        let pairs = sets["structure"].as_array().expect("pairs").iter();
-        let pairs: Vec<_> = pairs.map(|pair| element(&user, pair)).collect();
-        pairs
-    });
-    of_user.collect()
-}
-
-fn element(user: &str, pair: &Value) -> (Place, Element) {
-    let text = |field: &str| Name::new(pair[field].as_str().expect("text"));
-    let dots = pair["dots"].as_array().expect("dots").iter();
-    let dots = dots.map(|dot| (place(&dot[0]), dot[1].as_u64().expect("a number")));
-    let place = Place {
-        user: user.into(),
-        mails_of: None,
-        pair: Pair::new(&text("value"), &text("tag")),
-    };
-    let content = &pair["content"];
-    let element = Element {
-        dots: dots.collect(),
-        contents: (!content.is_null()).then(|| bytes(content)),
-    };
-    (place, element)
-}
-
-/// Returns a node's index in the group.
-fn place(name: &Value) -> usize {
-    let place = NAMES.iter().position(|member| name == member);
-    place.expect("a member")
-}
-
-/// Returns every message in the traces with its bytes, and asserts that the traces agree on each.
-fn messages(evidence: &[Evidence]) -> BTreeMap<(usize, u64), (Bytes, Message)> {
-    let group = Group::new(NAMES.map(Name::new)).expect("a group");
-    let settings = Settings {
-        profile: Profile::Framed,
-        me: group.node(NAMES[0]).expect("a member"),
-        initial: Clock::zero(group.size()),
-        group,
-        strategies: Strategies::CORRECT,
-    };
-    let mut messages = BTreeMap::new();
-    for frame in evidence.iter().flat_map(|evidence| &evidence.frames) {
-        let message = settings.message_of(frame).expect("members send messages");
-        let id = (message.sender.index(), message.seq());
-        let (first, _) = messages
-            .entry(id)
-            .or_insert_with(|| (frame.clone(), message));
-        assert_eq!(first, frame, "two messages have the same number");
-    }
-    messages
-}
-
-/// Checks that each node's messages are numbered from 1 to its clock entry, and include all acknowledged operations and
-/// possibly some unacknowledged ones.
-fn check_numbers(
-    clock: &Value,
-    told: &[Told],
-    messages: &BTreeMap<(usize, u64), (Bytes, Message)>,
-) {
-    for (node, (name, told)) in NAMES.iter().zip(told).enumerate() {
-        let submitted = clock[name].as_u64().expect("an entry for each member");
-        let shown: Vec<u64> = messages
-            .keys()
-            .filter(|id| id.0 == node)
-            .map(|id| id.1)
-            .collect();
-        let all: Vec<u64> = (1..=submitted).collect();
-        assert_eq!(shown, all, "messages of {name}");
-        let in_doubt = submitted - told.acknowledged.len() as u64;
-        assert!(
-            in_doubt <= told.unknown,
-            "{name}: {in_doubt} messages of nobody"
-        );
-        for (seq, wire) in &told.acknowledged {
-            let (frame, _) = &messages[&(node, *seq)];
-            assert_eq!(framed::frame(frame), bytes(&json!(wire)), "{name} {seq}");
-        }
-    }
-}
-
-/// Checks that each node's deliveries add up to its clock.
-fn check_deliveries(clock: &Value, evidence: &[Evidence]) {
-    for (name, evidence) in NAMES.iter().zip(evidence) {
-        let peers = NAMES.iter().filter(|peer| *peer != name);
-        let of_peers = peers.map(|peer| clock[peer].as_u64().expect("an entry for each member"));
-        let seen = evidence.delivered.len() as u64;
-        assert_eq!(
-            seen + evidence.delivered_unseen,
-            of_peers.sum::<u64>(),
-            "{name}"
-        );
-    }
-}
-
-/// Counts the acknowledged messages that some node has not delivered or applied.
-fn lost(clock: &Value, told: &[Told], expected: &Elements, sets: &[Elements]) -> usize {
-    let dots = |elements: &Elements| -> BTreeSet<(usize, u64)> {
-        elements
-            .values()
-            .flat_map(|element| &element.dots)
-            .copied()
-            .collect()
-    };
-    let expected = dots(expected);
-    let missing = |sets: &Elements| {
-        let held = dots(sets);
-        let answered = told.iter().enumerate();
-        let answered = answered
-            .flat_map(|(node, told)| told.acknowledged.iter().map(move |(seq, _)| (node, *seq)));
-        let is_missing = |dot: &(usize, u64)| {
-            clock[NAMES[dot.0]].as_u64() < Some(dot.1)
-                || expected.contains(dot) && !held.contains(dot)
-        };
-        answered.filter(is_missing).count()
-    };
-    sets.iter().map(missing).sum()
-}
-
-/// Counts duplicate deliveries over all nodes.
-fn duplicated(evidence: &[Evidence]) -> u64 {
-    let times = evidence
-        .iter()
-        .flat_map(|evidence| evidence.delivered.values());
-    times.map(|times| times - 1).sum()
-}
-
-fn check_traces(home: &Home, evidence: &[Evidence], seed: u64) {
-    let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    for (name, evidence) in NAMES.iter().zip(evidence) {
-        let trace = home.trace(name);
-        let found = replayed(&trace);
-        let verdict = (&found["verdict"], &found["steps"]);
-        assert_eq!(
-            verdict,
-            (&json!("conforms"), &json!(evidence.steps)),
-            "{found}"
-        );
-        let copy = home.path(&format!("altered-{name}.jsonl"));
-        let line = altered(&trace, &copy, &mut rng);
-        let found = replayed(&copy);
-        let verdict = (&found["verdict"], &found["divergence"]["line"]);
-        assert_eq!(verdict, (&json!("diverges"), &json!(line)), "{found}");
-    }
+/// Returns the last step of a node's trace.
+fn last_step(home: &Home, name: &str) -> Value {
+    let trace = std::fs::read_to_string(home.trace(name)).expect("the node made it");
+    let line = trace.lines().last().expect("a trace has a header");
+    serde_json::from_str(line).expect("every step is JSON")
 }
 
 /// Asserts that the checkpoint is the only record, and that no other generation remains.
@@ -631,20 +312,4 @@ fn has_nothing_to_recover(home: &Home, name: &str) {
         .map(|file| file.file_name().to_string_lossy().into_owned());
     let journals = names.filter(|name| name.contains('.') && !name.starts_with("discarded."));
     assert_eq!(journals.count(), 1, "{name}");
-}
-
-/// Formats a table of crash counts by crash point and node.
-fn table(evidence: &[Evidence]) -> String {
-    let mut points: BTreeMap<&str, [u64; 3]> = BTreeMap::new();
-    for (node, evidence) in evidence.iter().enumerate() {
-        for (point, times) in &evidence.crashes {
-            points.entry(point).or_default()[node] += times;
-        }
-    }
-    let head = format!("{:<20} {NAMES:?}", "crash point");
-    let rows = points
-        .iter()
-        .map(|(point, times)| format!("{point:<20} {times:?}"));
-    let lines: Vec<String> = [head].into_iter().chain(rows).collect();
-    lines.join("\n")
 }

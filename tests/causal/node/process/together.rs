@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 use super::Cluster;
-use super::evidence::replayed;
 use super::group::{Home, NAMES, Node, concord, text, until};
 
 /// Replays the traces together and returns the final JSON report.
@@ -28,10 +27,12 @@ pub(super) fn check_together(home: &Home) {
     }
 }
 
-/// Swaps two steps so that `a` receives an answer before it asks, and checks that only the joint replay detects it.
-pub(super) fn check_swapped(cluster: &Cluster) {
+/// Swaps two steps of a recorded trace, so that `a` receives an answer before it asks.
+#[test]
+fn only_the_joint_replay_finds_an_answer_before_its_question() {
+    let cluster = Cluster::new();
     let home = &cluster.home;
-    ask_and_answer(cluster);
+    ask_and_answer(&cluster);
     let mut traces = NAMES.map(|name| home.trace(name));
     let found = judged(&traces);
     assert_eq!(found["verdict"], "conforms", "{found}");
@@ -60,7 +61,8 @@ pub(super) fn check_swapped(cluster: &Cluster) {
     traces[0] = home.path("swapped.jsonl");
     fs::write(&traces[0], lines.join("\n")).expect("there is space");
 
-    assert_eq!(replayed(&traces[0])["verdict"], "conforms");
+    let alone = concord(&["replay", "causal", text(&traces[0])]);
+    assert!(alone.status.success(), "{alone:?}");
     let found = judged(&traces);
     assert_eq!(found["verdict"], "diverges", "{found}");
     assert_eq!(found["finding"]["rule"], "acyclic", "{found}");
@@ -69,9 +71,9 @@ pub(super) fn check_swapped(cluster: &Cluster) {
     assert!(places.iter().any(is_moved), "{found}");
 }
 
-/// Extends the traces: `a` reads and submits a question, then `b` submits a causally dependent answer.
+/// Records traces in which `a` reads and submits a question, and then `b` submits a causally dependent answer.
 fn ask_and_answer(cluster: &Cluster) {
-    let [mut a, mut b, c] = NAMES.map(|name| cluster.ready(name));
+    let [mut a, mut b, c] = NAMES.map(|name| cluster.start(name));
     a.ask("values", &json!({"user": "nobody"}));
     tell(&mut a, &mut b, "question");
     tell(&mut b, &mut a, "answer");

@@ -1,13 +1,11 @@
 //! Tests that `b` catches up with `a` over links that are slow, or whose connections break (spec 6.12).
 
-use std::io::{self, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use common::proxy::Proxy;
+use common::proxy::{Link, Proxy};
 use concord_adapters::causal::{Config, Node, Options};
 use concord_adapters::integrity::OnDamage;
 use concord_causal::{FramedRequest, Group, Name, Settings};
@@ -17,55 +15,12 @@ use super::{Bench, Running, create, start, wait_until};
 /// The size of the mails that `b` lacks.
 const MISSING_BYTES: usize = 200_000;
 
-#[derive(Clone, Default)]
-struct Link {
-    /// The number of bytes in one direction after which a connection breaks.
-    quota: Option<u64>,
-    /// The time that each byte takes.
-    byte_time: Duration,
-    carried: Arc<AtomicUsize>,
-}
-
-impl Link {
-    fn breaking(quota: u64) -> Self {
-        Self {
-            quota: Some(quota),
-            ..Self::default()
-        }
-    }
-
-    fn proxy(&self, target: SocketAddr) -> Proxy {
-        let link = self.clone();
-        Proxy::new(move |client| {
-            let server = TcpStream::connect(target)?;
-            let forward = |from: &TcpStream, to: &TcpStream| {
-                // The nodes see any error as a closed connection.
-                let _ = link.copy(from, to);
-                let _ = from.shutdown(Shutdown::Both);
-                let _ = to.shutdown(Shutdown::Both);
-            };
-            thread::scope(|scope| {
-                scope.spawn(|| forward(&client, &server));
-                forward(&server, &client);
-            });
-            Ok(())
-        })
-    }
-
-    fn copy(&self, from: &TcpStream, mut to: &TcpStream) -> io::Result<()> {
-        to.set_nodelay(true)?;
-        let mut from = from.take(self.quota.unwrap_or(u64::MAX));
-        let mut block = [0; 2048];
-        loop {
-            let count = from.read(&mut block)?;
-            if count == 0 {
-                return Ok(());
-            }
-            thread::sleep(self.byte_time * count as u32);
-            to.write_all(&block[..count])?;
-            self.carried.fetch_add(count, Ordering::SeqCst);
-        }
-    }
+/// Returns a link to `target` whose connections break after `quota` bytes in one direction.
+fn breaking(target: SocketAddr, quota: usize) -> Link {
+    let link = Link::default();
+    link.set_target(Some(target));
+    link.set_quota(Some(quota));
+    link
 }
 
 /// Returns the configuration of a node in the group of `a` and `b`, whose peer is at `address`.
@@ -95,11 +50,12 @@ fn start_with_mails(config: Config, mails: usize) -> Running {
     a
 }
 
-fn dead_end() -> Proxy {
-    Proxy::new(|_| Ok(()))
+/// Returns a link that closes every connection at once.
+fn dead_end() -> Link {
+    Link::default()
 }
 
-fn catch_up(mut bench: Bench, mails: usize, to_a: &Proxy, to_b: &Proxy) {
+fn catch_up(mut bench: Bench, mails: usize, to_a: &Link, to_b: &Link) {
     let a = start_with_mails(config(&mut bench, "a", to_b.address()), mails);
     let b = start(config(&mut bench, "b", to_a.address()));
     b.wait_for_clock(&a.clock());
@@ -113,17 +69,16 @@ fn backlog_over_breaking_connections_costs_less_than_twice_its_size() {
     let mut bench = Bench::new();
     // Frequent heartbeats would make the traffic depend on the machine's speed.
     bench.limits.pause = Duration::from_millis(100);
-    let link = Link::breaking(64 << 10);
-    let [to_a, to_b] = ["a", "b"].map(|name| link.proxy(bench.addresses[name]));
+    let [to_a, to_b] = ["a", "b"].map(|name| breaking(bench.addresses[name], 64 << 10));
     catch_up(bench, 20, &to_a, &to_b);
-    let carried = link.carried.load(Ordering::SeqCst);
-    assert!(carried < 2 * MISSING_BYTES, "{carried} bytes");
+    let carried = to_a.bytes() + to_b.bytes();
+    assert!(carried < 2 * MISSING_BYTES as u64, "{carried} bytes");
 }
 
 #[test]
 fn message_that_no_connection_can_carry_arrives_in_pieces() {
     let bench = Bench::new();
-    let to_b = Link::breaking(12 << 10).proxy(bench.addresses["b"]);
+    let to_b = breaking(bench.addresses["b"], 12 << 10);
     catch_up(bench, 1, &dead_end(), &to_b);
 }
 
@@ -131,11 +86,11 @@ fn message_that_no_connection_can_carry_arrives_in_pieces() {
 fn message_that_takes_longer_than_the_timeout_arrives_over_a_slow_link() {
     let mut bench = Bench::new();
     bench.limits.timeouts.progress = Duration::from_millis(500);
-    let link = Link {
-        byte_time: Duration::from_micros(5),
-        ..Link::default()
-    };
-    let to_b = link.proxy(bench.addresses["b"]);
+    // At this rate, the message takes a second.
+    let rate = Arc::new(AtomicU64::new(MISSING_BYTES as u64));
+    let slow = Proxy::throttled(bench.addresses["b"], rate);
+    let to_b = Link::default();
+    to_b.set_target(Some(slow.address()));
     let to_a = dead_end();
     let a = start_with_mails(config(&mut bench, "a", to_b.address()), 1);
     let b = start(config(&mut bench, "b", to_a.address()));
@@ -143,14 +98,14 @@ fn message_that_takes_longer_than_the_timeout_arrives_over_a_slow_link() {
     a.shutdown();
     b.shutdown();
     // A sender that timed out on the whole message would have repeated it meanwhile.
-    let carried = link.carried.load(Ordering::SeqCst);
-    assert!(carried < MISSING_BYTES * 3 / 2, "{carried} bytes");
+    let carried = to_b.bytes();
+    assert!(carried < MISSING_BYTES as u64 * 3 / 2, "{carried} bytes");
 }
 
 #[test]
 fn repair_fetches_a_snapshot_over_breaking_connections() {
     let mut bench = Bench::new();
-    let to_a = Link::breaking(32 << 10).proxy(bench.addresses["a"]);
+    let to_a = breaking(bench.addresses["a"], 32 << 10);
     let to_b = dead_end();
     let a = start_with_mails(config(&mut bench, "a", to_b.address()), 4);
     let b = start(config(&mut bench, "b", to_a.address()));

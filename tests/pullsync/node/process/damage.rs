@@ -218,37 +218,6 @@ fn unrestored_chunk_stays_lost_until_the_loss_is_accepted() {
 }
 
 #[test]
-#[ignore = "long"]
-fn running_node_repairs_damage_instead_of_reporting_an_absent_chunk() {
-    let home = Home::new();
-    let chunks = replicate(&home, 700);
-    let mut puller = home.start("puller", PULLER, &[]);
-    let peer = listen(&mut puller);
-    let mut source = home.start("source", SOURCE, &["--peer", &peer]);
-    source.ready();
-    // Reading all other chunks evicts the first ones from the cache. The database evicts within a shard, so a single
-    // page can stay cached forever.
-    let (first, others) = chunks.split_at(4);
-    assert_serves(&mut source, others);
-    for chunk in first {
-        damage(&home.store("source"), payload(chunk));
-    }
-    until(|| {
-        for chunk in &chunks {
-            let answer = answer(&mut source, "get", chunk.address);
-            assert_ne!(answer["fails"], "not_found");
-            if let Some(held) = answer.get("returns") {
-                assert_eq!(held["data"], data_encoding::HEXLOWER.encode(&chunk.data));
-            }
-        }
-        let stderr = source.complaints();
-        stderr.contains("is repaired").then_some(()).ok_or(stderr)
-    });
-    says(&source, "opened the store again");
-    assert_serves(&mut source, &chunks);
-}
-
-#[test]
 fn invalid_chunk_fails_verification_and_does_not_stall_the_puller() {
     let home = Home::new();
     let stamp = [[7; 32].as_slice(), &[0; 65]].concat();

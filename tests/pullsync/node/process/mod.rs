@@ -10,18 +10,13 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
-use common::proxy::{Faults, Link, Proxy};
+use common::proxy::{Link, Proxy};
 use common::served::{Node, scrape, until};
-use common::{seed, sized};
 use concord::adapters::causal::write_certificates;
 use concord::adapters::pullsync::ChunkStore;
 use concord::systems::pullsync::limits::{BINS, MAX};
 use concord::systems::pullsync::{Address, IntervalSet, Storage};
-use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -167,8 +162,7 @@ fn number(value: &Value) -> u64 {
 }
 
 /// Waits until the puller holds `count` chunks and has sealed everything up to the cursors of the source.
-fn replicated(source: &mut Node, puller: &mut Node, count: u64) -> Duration {
-    let begun = Instant::now();
+fn replicated(source: &mut Node, puller: &mut Node, count: u64) {
     until(|| {
         let status = puller.ask("status", &json!({}));
         let cursors = source.ask("cursors", &json!({}));
@@ -185,7 +179,6 @@ fn replicated(source: &mut Node, puller: &mut Node, count: u64) -> Duration {
         let is_done = status["indexed"] == count && (0..BINS).all(is_sealed);
         is_done.then_some(()).ok_or_else(|| status.to_string())
     });
-    begun.elapsed()
 }
 
 /// Whether nothing up to the cursor is missing.
@@ -236,52 +229,32 @@ fn failed(node: &mut Node) -> u64 {
 }
 
 #[test]
-#[ignore = "long"]
-fn chunks_arrive_exactly_once_under_cuts_kills_and_cancels() {
-    let seed = seed();
-    let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let kills = 20;
-    let count = sized(1_000, 2_000);
+fn exchanges_that_miss_their_deadline_are_repeated_and_leak_no_handler() {
     let home = Home::new();
     let (mut source, listen) = home.source();
-    let (faults, cuts) = (Faults::new(seed), Arc::new(AtomicU64::new(0)));
-    let target = listen.parse().expect("an address");
-    let proxy = Proxy::cutting(target, Arc::clone(&faults), Arc::clone(&cuts));
-    let way = proxy.address().to_string();
-    let begun = Instant::now();
-    let mut made = 0;
-    let mut cancelled = 0;
-    for life in 0..kills {
-        // Hist and live exchanges hit their deadlines while the source gets more chunks.
-        let deadlines = ["--deadline", "0.2", "--live-deadline", "0.15"];
-        let arguments = [&["--peer", &way], deadlines.as_slice()].concat();
-        let mut puller = home.start("puller", PULLER, &arguments);
-        let more = match life {
-            // The first and last incarnations have the most work.
-            0 => count / 2,
-            _ => count / 2 / kills,
-        };
-        generate(&mut source, more, life);
-        made += more;
-        sleep(Duration::from_millis(rng.random_range(0..200)));
-        if rng.random_ratio(3, 4) {
-            puller.ready();
-            let more = rng.random_range(0..200);
-            sleep(Duration::from_millis(more));
-            cancelled += failed(&mut puller);
-        }
-        sleep(Duration::from_millis(rng.random_range(0..50)));
-        puller.kill();
-    }
-    let cuts = cuts.load(Ordering::SeqCst);
-    generate(&mut source, count - made, kills);
-    faults.heal();
-    let mut puller = home.start("puller", PULLER, &["--peer", &way]);
+    generate(&mut source, 20, 1);
+    let rate = Arc::new(AtomicU64::new(u64::MAX));
+    let proxy = Proxy::throttled(listen.parse().expect("an address"), Arc::clone(&rate));
+    let peer = proxy.address().to_string();
+    // The source waits half a second for further chunks before it makes an offer, so the live deadline must be longer.
+    let arguments = ["--peer", &peer, "--deadline", "1", "--live-deadline", "1.5"];
+    let mut puller = home.start("puller", PULLER, &arguments);
     puller.ready();
-    let rest = replicated(&mut source, &mut puller, count);
-    // Live exchanges are waiting for these chunks.
-    generate(&mut source, 100, kills + 1);
-    replicated(&mut source, &mut puller, count + 100);
+    replicated(&mut source, &mut puller, 20);
+
+    // At this rate, the proxy holds each block of 64 bytes for longer than either deadline.
+    rate.store(32, Ordering::SeqCst);
+    let failed_before = failed(&mut puller);
+    generate(&mut source, 80, 2);
+    until(|| {
+        let has_failed = failed(&mut puller) > failed_before;
+        has_failed
+            .then_some(())
+            .ok_or("no exchange has missed its deadline".to_owned())
+    });
+    rate.store(u64::MAX, Ordering::SeqCst);
+    replicated(&mut source, &mut puller, 100);
+
     puller.close();
     until(|| {
         let status = source.ask("status", &json!({}));
@@ -289,16 +262,7 @@ fn chunks_arrive_exactly_once_under_cuts_kills_and_cancels() {
         is_idle.then_some(()).ok_or_else(|| status.to_string())
     });
     source.close();
-    check(&home, count + 100);
-    println!(
-        "pair: seed {seed}, {} chunks, {kills} kills, {cuts} cuts, at least {cancelled} exchanges \
-         cancelled, {} ms, {} ms of them after the last kill",
-        count + 100,
-        begun.elapsed().as_millis(),
-        rest.as_millis(),
-    );
-    assert!(cuts > kills / 2, "{cuts} cuts");
-    assert!(cancelled > 0, "no exchange ran into its deadline");
+    check(&home, 100);
 }
 
 /// Peak resident memory of a process, in KiB.

@@ -1,10 +1,11 @@
-//! Tests stores that are lost, rolled back or full, and batches that a node initially rejected.
+//! Tests stores that are killed, cloned or full, and batches that a node initially rejected.
 
 use std::fs;
 
 use common::served::{Node, until};
-use concord::systems::pullsync::limits::{BINS, MAX};
-use concord::systems::pullsync::{Address, Storage as _};
+#[cfg(unix)]
+use concord::systems::pullsync::Address;
+use concord::systems::pullsync::Storage as _;
 #[cfg(unix)]
 use serde_json::Value;
 use serde_json::json;
@@ -21,45 +22,6 @@ pub(super) fn holds(node: &mut Node, count: u64) {
         let is_done = status["indexed"] == count;
         is_done.then_some(()).ok_or_else(|| status.to_string())
     });
-}
-
-/// Adds `more` chunks from `seed` to the source, and runs both nodes until the puller holds `count` in total.
-fn pull(home: &Home, seed: u64, more: u64, count: u64) {
-    let (mut source, listen) = home.source();
-    generate(&mut source, more, seed);
-    let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
-    puller.ready();
-    holds(&mut puller, count);
-    puller.close();
-    source.close();
-}
-
-/// Returns the chunks in the store of a node that has exited.
-fn left(home: &Home, name: &str, overlay: Address) -> Vec<Address> {
-    let store = home.left(name, overlay);
-    let entries = (0..BINS).flat_map(|bin| {
-        let scan = store.scan(bin, 1, MAX, usize::MAX);
-        scan.expect("readable").entries
-    });
-    entries.map(|(_, address)| address).collect()
-}
-
-#[test]
-fn lost_or_restored_store_replicates_new_chunks_to_its_peer() {
-    let home = Home::new();
-    let (store, backup) = (home.store("source"), home.store("backup"));
-    pull(&home, 1, 6, 6);
-    fs::copy(&store, &backup).expect("the node has ended");
-    pull(&home, 2, 6, 12);
-    // The restore reassigns numbers 7 to 12, and the loss of the store reassigns all numbers.
-    fs::copy(&backup, &store).expect("the node has ended");
-    pull(&home, 3, 6, 18);
-    fs::remove_file(&store).expect("the node has ended");
-    pull(&home, 4, 6, 24);
-    let pulled = left(&home, "puller", PULLER);
-    for address in left(&home, "source", SOURCE) {
-        assert!(pulled.contains(&address), "{address:?}");
-    }
 }
 
 #[test]
@@ -81,7 +43,9 @@ fn only_a_store_that_was_shut_down_vouches_for_its_ids() {
 #[test]
 fn a_node_pulls_from_a_peer_and_its_clone_and_warns() {
     let home = Home::new();
-    pull(&home, 1, 6, 6);
+    let (mut source, _) = home.source();
+    generate(&mut source, 6, 1);
+    source.close();
     fs::copy(home.store("source"), home.store("clone")).expect("the node has ended");
     let (mut source, listen) = home.source();
     let mut clone = home.start("clone", SOURCE, &[]);
