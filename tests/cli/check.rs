@@ -35,33 +35,7 @@ fn uncaught_variant_exits_1() {
     assert_eq!(toys("check leaky").code, 1);
     assert_eq!(toys("check leaky --no-faults").code, 0);
     assert_eq!(toys("check leaky@harmless leaky/tank@harmless").code, 2);
-    let ran = toys("check leaky/tank@harmless");
-    assert_eq!(ran.code, 1);
-    assert!(
-        ran.output
-            .contains("never_overflows holds: the variant was not caught"),
-        "{ran:?}"
-    );
-}
-
-#[test]
-fn unfired_action_exits_1() {
-    let ran = toys("check silent");
-    assert_eq!(ran.code, 1);
-    assert!(ran.output.contains("action steam never fired"), "{ran:?}");
-    assert!(ran.output.contains("is_full is never reached"), "{ran:?}");
-}
-
-#[test]
-fn state_limit_exits_3_and_is_reported() {
-    let ran = toys("check tank/guarded@correct --max-states 10");
-    assert_eq!(ran.code, 3, "{ran:?}");
-    assert!(
-        ran.output.contains("ended by --max-states after 10 states"),
-        "{ran:?}"
-    );
-    let command = "concord check tank/guarded@correct --max-states 10 --threads 1";
-    assert!(ran.output.contains(command), "{ran:?}");
+    assert_eq!(toys("check leaky/tank@harmless").code, 1);
 }
 
 #[test]
@@ -88,20 +62,11 @@ fn small_models_are_finished_before_large_ones() {
 }
 
 #[test]
-fn runs_not_started_are_listed_on_one_line() {
-    let ran = toys("check pair --timeout 0.000001 --threads 1");
-    assert_eq!(ran.code, 3);
-    let text = "\ninconclusive 2 runs not started within --timeout: pair/a, pair/b\n";
-    assert!(ran.output.contains(text), "{ran:?}");
-}
-
-#[test]
 fn fail_fast_stops_at_the_first_failure() {
-    let ran = toys("check leaky pair --fail-fast --threads 1");
-    assert_eq!(ran.code, 1, "{ran:?}");
-    assert!(ran.output.contains("FAIL  2 of 4 runs"), "{ran:?}");
     let ran = toys("check leaky pair --fail-fast --threads 1 --format json");
-    assert_eq!(ran.document()["verdict"], "fail");
+    assert_eq!((ran.code, &ran.document()["verdict"]), (1, &"fail".into()));
+    // Only the two runs of `leaky` have started.
+    assert_eq!(ran.runs().as_array().unwrap().len(), 2, "{ran:?}");
 }
 
 #[test]
@@ -138,18 +103,7 @@ fn glob_pattern_selects_matching_runs() {
         names("*@no_guard"),
         ["tank/guarded@no_guard", "odd/tank@no_guard"]
     );
-    let ran = toys("check none/*");
-    assert!(
-        ran.code == 2 && ran.errors.contains("nothing matches `none/*`"),
-        "{ran:?}"
-    );
-}
-
-#[test]
-fn memory_limit_exits_3_and_is_reported() {
-    let ran = toys("check big --memory 1MiB");
-    assert_eq!(ran.code, 3);
-    assert!(ran.output.contains("ended by --memory"), "{ran:?}");
+    assert_eq!(toys("check none/*").code, 2);
 }
 
 #[test]

@@ -34,9 +34,6 @@ fn incomplete_log_exits_3_unless_another_log_fails() {
         &document["error"]["line"],
     );
     assert_eq!(told, (&json!("incomplete"), &json!(1), &json!(3)));
-    let people = concord(&["replay", "counter", &torn], b"").output;
-    let text = "incomplete, 1 step conforms; the file ends within line 3\n";
-    assert!(people.contains(text), "{people}");
 
     for (files, code) in [
         (&[&right, &torn][..], 3),

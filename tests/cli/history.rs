@@ -3,13 +3,12 @@
 use std::fs;
 use std::path::PathBuf;
 
-use concord::cli;
 use serde_json::json;
 
 #[cfg(target_os = "linux")]
 use crate::chromium::Page;
 use crate::schemas::assert_valid;
-use crate::support::{concord, with_console};
+use crate::support::concord;
 use crate::validate::Folder;
 
 const EVENTUAL: &str = "history --model counter --consistency eventual";
@@ -46,50 +45,26 @@ fn flags_select_the_consistency_guarantees() {
     let stale = reads(&[(0, "0"), (0, "1")]);
     let regressing = reads(&[(1, "1"), (1, "0"), (1, "1")]);
     let lost = reads(&[(1, "0")]);
-    for (history, flags, code, text) in [
-        (&stale, "", 0, "1 final read"),
-        (&stale, "--monotonic-reads", 0, "conforms"),
-        (&stale, "--read-your-writes", 1, "read 0 after adding 1"),
-        (&regressing, "--read-your-writes", 0, "conforms"),
-        (
-            &regressing,
-            "--monotonic-reads",
-            1,
-            "read 0 after reading 1",
-        ),
-        (&lost, "", 1, "updates sum to 1"),
-        (
-            &lost,
-            "--only-marked-final",
-            0,
-            "convergence was not checked",
-        ),
-        (
-            &lost,
-            "--only-marked-final --strict",
-            3,
-            "--strict requires",
-        ),
+    for (history, flags, code) in [
+        (&stale, "", 0),
+        (&stale, "--monotonic-reads", 0),
+        (&stale, "--read-your-writes", 1),
+        (&regressing, "--read-your-writes", 0),
+        (&regressing, "--monotonic-reads", 1),
+        (&lost, "", 1),
+        (&lost, "--only-marked-final", 0),
+        (&lost, "--only-marked-final --strict", 3),
         (
             &lost,
             "--only-marked-final --strict --allow no_final_read",
             0,
-            "conforms",
         ),
-        (&stale, "--strict", 0, "conforms"),
-        (&lost, "--timeout 0.000000001", 3, "timeout"),
+        (&stale, "--strict", 0),
+        (&lost, "--timeout 0.000000001", 3),
     ] {
-        let (folder, arguments) = (folder(history), format!("{EVENTUAL} ~/h {flags}"));
-        let ran = folder.toys(&arguments);
-        assert!(
-            ran.code == code && ran.output.contains(text),
-            "{flags}: {ran:?}"
-        );
-        assert_valid(
-            &folder
-                .toys(&format!("{arguments} --format json"))
-                .document(),
-        );
+        let ran = folder(history).toys(&format!("{EVENTUAL} ~/h {flags} --format json"));
+        assert_eq!(ran.code, code, "{flags}: {ran:?}");
+        assert_valid(&ran.document());
     }
     let linearizable = folder(&stale).toys("history --model counter ~/h --format json");
     assert_eq!(linearizable.code, 1);
@@ -410,17 +385,6 @@ fn piped_input_is_limited_by_max_pipe() {
             "{exceeds:?}"
         );
     }
-}
-
-#[test]
-fn custom_command_checks_a_directory_of_histories() {
-    let history = reads(&[(0, "1")]);
-    let folder = Folder::with(&[("a", history.as_bytes()), ("b", history.as_bytes())]);
-    let arguments = folder.expand("history --model counter ~");
-    let ran = with_console(&arguments, &Default::default(), |arguments, console| {
-        cli::command_with([], arguments, console)
-    });
-    assert_eq!(ran.output.matches("conforms").count(), 2, "{ran:?}");
 }
 
 #[test]

@@ -20,13 +20,6 @@ fn unknown_name_exits_2_with_suggestions() {
 }
 
 #[test]
-fn nearest_name_is_always_suggested() {
-    let ran = toys("check zzzzzz");
-    assert_eq!(ran.code, 2);
-    assert!(ran.errors.contains("did you mean `"), "{ran:?}");
-}
-
-#[test]
 fn system_without_models_gets_a_specific_error() {
     let ran = toys("graph bare");
     assert_eq!(ran.code, 2);

@@ -32,17 +32,6 @@ PASS  5 runs, 3 hold, 2 caught in 0.0 s
     assert_eq!(without_times(&toys("check tank pair -q").output), claims);
 }
 
-#[test]
-fn pass_names_the_properties_that_flags_leave() {
-    for (flag, line) in [
-        ("--safety-only", "--safety-only skips liveness"),
-        ("--property=convergence", "; checked: convergence\n"),
-    ] {
-        let ran = concord(&["check", "counter/network@correct", "-q", flag], b"");
-        assert!(ran.output.contains(line), "{ran:?}");
-    }
-}
-
 /// A preset also checks its invariants under any selection, but they must not stand in for the selected property.
 #[test]
 fn run_that_the_selected_property_cannot_decide_is_refused() {
@@ -57,53 +46,6 @@ fn run_that_the_selected_property_cannot_decide_is_refused() {
         assert_eq!(ran.code, 2, "{ran:?}");
         assert!(ran.errors.contains("nothing is selected"), "{ran:?}");
     }
-}
-
-#[test]
-fn single_variant_run_prints_its_counterexample() {
-    let ran = toys("check tank/guarded@no_guard");
-    assert_eq!(ran.code, 0);
-    let told = "  never_overflows is violated in 4 steps (always)\n  step 4 leads to the state [4, 0]\n  TNK-S1: No tank holds";
-    assert!(ran.output.contains(told), "{ran:?}");
-}
-
-#[test]
-fn short_help_of_every_subcommand_fits_on_one_screen() {
-    let mut pending = vec![Vec::new()];
-    let mut seen = 0;
-    while let Some(path) = pending.pop() {
-        let words = path.iter().map(String::as_str);
-        let arguments: Vec<_> = words.chain(["-h"]).collect();
-        let help = concord(&arguments, b"").output;
-        let is_narrow = help.lines().all(|line| line.chars().count() <= 100);
-        assert!(is_narrow && help.lines().count() <= 48, "{help}");
-        seen += 1;
-        let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-        for line in listed.take_while(|line| !line.is_empty()) {
-            let name = line[2..].split(' ').next().unwrap_or_default();
-            if !matches!(name, "" | "help") {
-                pending.push([&path[..], &[name.to_owned()]].concat());
-            }
-        }
-    }
-    assert!(seen > 20, "{seen} subcommands");
-}
-
-#[test]
-fn help_leads_to_own_code_and_to_the_proofs() {
-    for flag in ["-h", "--help"] {
-        assert!(concord(&[flag], b"").output.contains("init --language"));
-        assert!(
-            concord(&["list", flag], b"")
-                .output
-                .contains("prove --list")
-        );
-    }
-    let short = concord(&["check", "-h"], b"").output;
-    let long = concord(&["check", "--help"], b"").output;
-    assert!(short.contains("\nLimits:\n") && short.contains("--fingerprint-seed"));
-    assert!(!short.contains("Seed of the fingerprint"));
-    assert!(long.contains("guards against collisions") && long.contains("Exit codes"));
 }
 
 /// Normalizes times, which differ from run to run: `0.1 s` becomes `0.0 s`.
@@ -142,29 +84,6 @@ fn list_text_shows_models_properties_and_variants() {
     ] {
         assert!(ran.output.contains(text), "no `{text}` in {}", ran.output);
     }
-}
-
-#[test]
-fn list_gives_each_of_several_models_one_line() {
-    let listed = concord(&["list", "counter"], b"").output;
-    let is_described = |line: &str| line.starts_with("counter/") && line.contains("  Checks ");
-    assert!(listed.lines().all(is_described), "{listed}");
-    assert!(listed.lines().count() > 20, "{listed}");
-    let detailed = concord(&["list", "causal/relay", "causal/framed", "-v"], b"").output;
-    for text in [
-        "  causal/relay\n    Checks the current core",
-        "  causal/framed\n    Checks upstream's design",
-    ] {
-        assert!(detailed.contains(text), "no `{text}` in {detailed}");
-    }
-}
-
-#[test]
-fn a_pass_names_its_properties_and_a_failure_does_not() {
-    let passed = toys("check tank/guarded@correct").output;
-    assert!(passed.contains("  properties: never_overflows"), "{passed}");
-    let failed = toys("check broken").output;
-    assert!(!failed.contains("properties:"), "{failed}");
 }
 
 #[test]

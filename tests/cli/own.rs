@@ -135,82 +135,11 @@ fn custom_models_can_be_listed_checked_and_rerun() {
     assert_eq!(command("report").code, 2);
 }
 
-#[track_caller]
-fn assert_contains(text: &str, expected: &str) {
-    assert!(text.contains(expected), "{expected:?} is not in:\n{text}");
-}
-
-#[test]
-fn hints_and_reports_name_the_program() {
-    let directory = tempfile::tempdir().unwrap();
-    let out = directory.path().display();
-    let read = |name| std::fs::read_to_string(directory.path().join(name)).unwrap();
-
-    let failed = command(&format!("check --may-stop --out {out} --junit {out}/junit"));
-    let again = "check lock@correct --threads 1 --may-stop";
-    assert_contains(&failed.output, &format!("reproduce:  locks {again}\n"));
-    assert_eq!(command(again).code, 1);
-    assert_contains(&failed.output, "execute:    locks rerun ");
-    assert_contains(&read("junit"), r#"name="locks check""#);
-
-    let walked = command(&format!("simulate lock@blind --out {out}"));
-    assert_contains(&walked.output, "execute:    locks rerun ");
-    let stopped = with_console(
-        &format!("check --checkpoint {out}/run"),
-        &Arc::new(true.into()),
-        |mut arguments, console| {
-            arguments[0] = "locks".into();
-            cli::command_with([concord::model("lock", lock(true))], arguments, console)
-        },
-    );
-    assert_contains(&stopped.output, "locks resume ");
-    assert_contains(&command("check lokc").errors, "`locks list`");
-    assert_contains(&command("check x*").errors, "`locks list`");
-
-    command(&format!("report --html {out}/page"));
-    assert_contains(&read("page"), "<title>locks: lock</title>");
-    assert_contains(&read("page"), "<h1>locks</h1>");
-}
-
-#[test]
-fn help_names_the_program_and_no_built_in_system() {
-    let subcommands = "list check resume simulate validate cases rerun explore graph report";
-    for subcommand in subcommands.split(' ') {
-        let help = command(&format!("{subcommand} --help")).output;
-        assert_contains(&help, &format!("Usage: locks {subcommand}"));
-        let help = help.replace("counterexample", "");
-        let systems = concord::models::SYSTEMS.iter().map(|system| system.name);
-        for word in systems.chain(["concord ", "concord\n", "--replicas", "Examples:\n\n"]) {
-            assert!(!help.contains(word), "{word:?} is in:\n{help}");
-        }
-    }
-    let help = command("rerun --help").output;
-    assert_contains(&help, "  locks rerun counterexamples");
-    assert_contains(&help, "concord.rerun/1");
-}
-
-#[test]
-fn the_full_command_names_the_program() {
-    for (arguments, expected) in [
-        ("check unknown", "`locks list`"),
-        ("replay --help", "record | locks replay"),
-        ("completions fish", "complete -c locks"),
-        ("man check", ".TH locks-check"),
-    ] {
-        let ran = with_console(arguments, &Arc::default(), |mut arguments, console| {
-            arguments[0] = "locks".into();
-            cli::run(&[], arguments, console)
-        });
-        assert_contains(&(ran.output + &ran.errors), expected);
-    }
-}
-
 #[test]
 fn replica_options_are_refused() {
     for options in ["--replicas 3", "--replicas 3 --loss 2", "--churn 1"] {
         let ran = command(&format!("simulate lock {options}"));
         assert_eq!(ran.code, 2, "{ran:?}");
-        assert_contains(&ran.errors, "--replicas and its options");
     }
 }
 

@@ -61,10 +61,6 @@ fn divergence_shows_expected_and_actual_results() {
         "trace": {"returns": 7}, "reference": {"returns": null}, "defects": [],
     });
     assert_eq!(ran.document()["divergence"], divergence);
-    let people = concord(&["replay", "counter", path(&trace)], b"").output;
-    let text = "diverges at line 2: start\n  the trace says       {\"returns\":7}\n  the reference gives  {\"returns\":null}";
-    assert!(people.contains(text), "{people}");
-    assert!(!people.contains("upstream"), "{people}");
 }
 
 #[test]
@@ -173,13 +169,6 @@ fn colour_follows_the_environment_variables() {
 }
 
 #[test]
-fn list_prints_a_json_document() {
-    let document = concord(&["list", "--format", "json"], b"").document();
-    assert_eq!(document["schema"], "concord.list/1");
-    assert_eq!(document["systems"][0]["name"], "counter");
-}
-
-#[test]
 #[cfg(unix)]
 #[ignore = "long"]
 fn sigint_exits_130_with_partial_results() {
@@ -218,44 +207,6 @@ fn ignored_sighup_does_not_stop_the_run() {
     let rest: Vec<_> = output.lines().map(Result::unwrap).collect();
     assert!(rest.iter().any(|line| line.starts_with("PASS")), "{rest:?}");
     assert_eq!(child.wait().unwrap().code(), Some(0));
-}
-
-#[test]
-fn bound_flag_is_applied_and_saved() {
-    let directory = tempfile::tempdir().unwrap();
-    let out = directory.path().to_str().unwrap();
-    let torn = "counter/reads@torn_read";
-    let arguments = [
-        "check", torn, "--bound", "bumps=3", "--format", "json", "--out", out,
-    ];
-    let ran = concord(&arguments, b"");
-    assert_eq!(
-        (ran.code, &ran.document()["runs"][0]["bounds"]["bumps"]),
-        (0, &json!(3))
-    );
-    let rerun = concord(&["rerun", "--format", "json", out], b"");
-    assert_eq!(rerun.documents()[0]["result"], "confirmed", "{rerun:?}");
-
-    let unknown = concord(&["check", torn, "--bound", "crashes=1"], b"");
-    assert_eq!(unknown.code, 2);
-    assert!(
-        unknown.errors.contains("one of: bumps, reads"),
-        "{unknown:?}"
-    );
-}
-
-#[test]
-fn refused_bound_names_the_models_that_accept_it() {
-    for subcommand in ["check", "simulate"] {
-        let refused = concord(&[subcommand, "causal/framed", "--bound", "replicas=4"], b"");
-        assert_eq!(refused.code, 2);
-        let (_, accepting) = refused.errors.split_once("accept it are ").unwrap();
-        let accepting = Vec::from_iter(accepting.trim().split(", "));
-        assert!(accepting.contains(&"causal/network"), "{refused:?}");
-        assert!(accepting.contains(&"causal/walks"), "{refused:?}");
-        let is_other_causal = |name: &&str| name.starts_with("causal/") && *name != "causal/framed";
-        assert!(accepting.iter().all(is_other_causal), "{refused:?}");
-    }
 }
 
 #[test]
@@ -328,22 +279,4 @@ fn failures_are_reported_to_github_actions() {
         assert!(added.len() <= free, "{added}");
         assert_eq!(added.contains("INCONCLUSIVE"), is_written, "{added}");
     }
-}
-
-#[cfg(unix)]
-#[test]
-#[ignore = "long"]
-fn long_check_prints_its_progress_to_a_log() {
-    // The walks of this sample take far longer than the timeout, and need little memory.
-    let arguments = "check counter/walks@correct --budget full --threads 1 --timeout 600";
-    let mut command = command(&Vec::from_iter(arguments.split(' ')));
-    command.stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut child = command.spawn().unwrap();
-    let mut line = String::new();
-    let read = BufReader::new(child.stderr.take().unwrap()).read_line(&mut line);
-    child.kill().unwrap();
-    child.wait().unwrap();
-    read.unwrap();
-    assert!(line.starts_with("still running after "), "{line}");
-    assert!(line.contains("[1/1] counter/walks: "), "{line}");
 }

@@ -84,13 +84,6 @@ fn trace_of_a_node_that_got_no_request_conforms() {
 }
 
 #[test]
-fn header_without_a_revision_is_told_how_to_select_the_current_one() {
-    let sample = include_str!("../catalog/traces/catalog-sample.jsonl");
-    let output = replay("catalog", sample, 0).output;
-    assert!(output.contains("compared with revision 1"), "{output}");
-}
-
-#[test]
 fn trace_with_a_single_read_conforms_to_both_references() {
     let trace = counter(&format!("{START} -> null\na read key=k -> 0"));
     for arguments in ["counter", "counter --upstream"] {

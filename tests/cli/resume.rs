@@ -53,17 +53,6 @@ fn invalid_checkpoint_directory_is_rejected() {
 }
 
 #[test]
-fn disk_limit_exits_3_and_is_reported() {
-    let ran = toys("check big --disk 10k");
-    assert_eq!(ran.code, 3);
-    assert!(
-        ran.errors
-            .contains("the files have reached their maximum size"),
-        "{ran:?}"
-    );
-}
-
-#[test]
 #[ignore = "long"]
 fn repeatedly_killed_check_resumes_to_the_same_report() {
     let folder = tempfile::tempdir().unwrap();

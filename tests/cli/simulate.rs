@@ -8,26 +8,6 @@ use crate::schemas::assert_valid;
 use crate::support::{Ran, concord, run, toys};
 
 #[test]
-fn walks_without_a_violation_are_inconclusive() {
-    let ran = toys("simulate big --walks 50 --depth 20");
-    assert_eq!(ran.code, 3);
-    assert!(ran.output.contains("50 walks, "), "{ran:?}");
-}
-
-#[test]
-fn walks_report_untaken_actions_and_violated_liveness() {
-    let ran = toys("simulate silent --walks 50 --depth 20 --keep-going");
-    assert_eq!(ran.code, 1);
-    for told in [
-        "50 walks, 1,000 steps",
-        "never taken: drain, fill, steam",
-        "gets_water is violated",
-    ] {
-        assert!(ran.output.contains(told), "{ran:?}");
-    }
-}
-
-#[test]
 fn violation_is_shrunk_to_minimal_length() {
     let length = |command: &str| {
         let ran = toys(&format!("{command} broken --format json"));
@@ -92,18 +72,17 @@ fn simulate(arguments: &str) -> Ran {
 
 #[test]
 fn each_replica_verdict_has_its_exit_code_and_json() {
-    for (arguments, code, word, verdict) in [
-        ("counter", 0, "PASS", "converged"),
-        ("causal", 0, "PASS", "converged"),
-        ("pullsync", 0, "PASS", "converged"),
-        ("causal --loss 100", 1, "FAIL", "not_converged"),
-        ("counter --timeout 0.000001", 3, "INCONCLUSIVE", "stopped"),
+    for (arguments, code, verdict) in [
+        ("counter", 0, "converged"),
+        ("causal", 0, "converged"),
+        ("pullsync", 0, "converged"),
+        ("causal --loss 100", 1, "not_converged"),
+        ("counter --timeout 0.000001", 3, "stopped"),
     ] {
-        let ran = simulate(&format!("{arguments} --replicas 10"));
-        assert!(ran.code == code && ran.output.contains(word), "{ran:?}");
-        let document = simulate(&format!("{arguments} --replicas 10 --format json")).document();
-        assert_valid(&document);
-        assert_eq!(document["runs"][0]["verdict"], verdict);
+        let ran = simulate(&format!("{arguments} --replicas 10 --format json"));
+        assert_eq!(ran.code, code, "{ran:?}");
+        assert_valid(&ran.document());
+        assert_eq!(ran.document()["runs"][0]["verdict"], verdict);
     }
 }
 

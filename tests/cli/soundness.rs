@@ -81,7 +81,7 @@ fn report_states_the_comparison_and_the_cuts() {
 
 #[test]
 #[ignore = "long"]
-fn report_states_that_a_large_space_was_sampled() {
+fn report_states_that_a_large_space_was_sampled_at_full_size() {
     let models = [model("count", count_to(800_000))];
     command(
         &models,

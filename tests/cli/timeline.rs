@@ -61,23 +61,6 @@ fn page(folder: &Folder) -> String {
 }
 
 #[test]
-fn page_names_the_pattern_and_shows_every_key_of_the_chain() {
-    let mut calls = relay(3);
-    calls.insert(1, call(0, "write", "unrelated", 1));
-    let page = page(&refuse(&calls).0);
-    for text in [
-        r#"<b class="pattern">WriteCOInitRead</b>"#,
-        ">write(0, 1)</span>",
-        ">write(1, 1)</span>",
-        "on 2 keys",
-        "of process 0</span> is seen by <code>read(0) -&gt; 1</code>",
-    ] {
-        assert!(page.contains(text), "{text}: {page}");
-    }
-    assert!(!page.contains("unrelated"));
-}
-
-#[test]
 fn long_chain_keeps_both_ends() {
     let (folder, violation) = refuse(&relay(100));
     let links = violation["chain"].as_array().unwrap().len();

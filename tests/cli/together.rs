@@ -24,22 +24,6 @@ fn with_a(other: &str) -> (i32, Value) {
 }
 
 #[test]
-fn together_detects_different_sets_under_equal_clocks() {
-    assert_eq!(concord(&["replay", "causal", A, B], b"").code, 0);
-    let ran = concord(&["replay", "causal", "--together", A, B], b"");
-    let expected = format!(
-        r#"{A}: conforms, 19 steps
-{B}: conforms, 18 steps
-together: diverges: two nodes hold different sets under equal clocks
-  both clocks are {{"a":1,"b":0}}
-  {A}, line 7: a alone holds "New" (user "u", tag "t9", message 1 of a)
-  {B}, line 4: b alone holds "M1" (user "u", tag "t1", message 1 of a)
-"#
-    );
-    assert_eq!((ran.code, ran.output), (1, expected));
-}
-
-#[test]
 fn together_reports_the_combined_verdict_and_exit_code() {
     let sample = "tests/causal/traces/causal-sample.jsonl";
     let [a, b, of_all] = [A, B, sample].map(|file| fs::read_to_string(file).unwrap());

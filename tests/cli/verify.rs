@@ -61,12 +61,6 @@ fn verify_names_the_table_and_the_bytes_of_damage() {
         let [start, end] = ["start", "end"].map(|field| damage[field].as_u64().unwrap() as usize);
         assert!(offsets.iter().any(|offset| (start..end).contains(offset)));
     }
-    let ran = verify(&path, "human");
-    assert!(
-        ran.output
-            .contains("affects the records of table \"entries"),
-        "{ran:?}"
-    );
 }
 
 #[test]

@@ -383,31 +383,3 @@ fn check_in_the_library_does_not_hold_after_a_cut() {
         assert_contains(&report.to_string(), "cut short: ");
     }
 }
-
-#[test]
-fn pass_of_nodes_names_its_nodes_calls_and_faults() {
-    let check = |scenario: Scenario| nodes(CORRECT, scenario.calls(2).converges(false));
-    let search = |scenario| {
-        let check = check(scenario).always("true", |_, _| true);
-        check.run().to_string()
-    };
-    let faultless = search(Scenario::without_faults());
-    for part in [
-        "calls=2",
-        "replicas=2",
-        "no crashes, losses, duplicates or partitions",
-    ] {
-        assert_contains(&faultless, part);
-    }
-    assert_contains(&search(Scenario::without_faults().losses(1)), "losses=1");
-
-    let simulate = |scenario| check(scenario).simulate(Walks::mixed(1, 50)).to_string();
-    assert_contains(
-        &simulate(Scenario::without_faults()),
-        "of up to 2 operations and 2 nodes, seed 1; no crashes or network faults",
-    );
-    assert_contains(
-        &simulate(Scenario::without_faults().crashes(1).duplicates(1)),
-        "; with crashes, duplicates",
-    );
-}

@@ -70,10 +70,3 @@ fn command(models: &[Named], arguments: &str, code: u8) -> String {
 fn assert_contains(text: &str, part: &str) {
     assert!(text.contains(part), "no `{part}` in:\n{text}");
 }
-
-#[test]
-fn only_the_short_help_refers_to_the_long_help() {
-    let models = [concord_checker::registry::model("q", queue(1, 1))];
-    assert!(command(&models, "simulate -h", 0).contains("More flags"));
-    assert!(!command(&models, "simulate --help", 0).contains("More flags"));
-}

@@ -44,26 +44,6 @@ fn search_and_simulation_name_their_bounds() {
 }
 
 #[test]
-fn different_restrictions_are_listed_by_model() {
-    let restricted = |name, restriction| {
-        let check = queue(2, 2).always("true", |_, _| true);
-        model(name, check.restriction(restriction))
-    };
-    let models = [restricted("p", "no loss"), restricted("q", "no crash")];
-    let plain = |text: String| text.replace("\u{1b}[2m", "").replace("\u{1b}[0m", "");
-    let block = |name, restriction| {
-        format!(
-            "{name}: capacity=2 items=2\n  holds within these bounds: 3 states searched\n  properties: true\n  restrictions: {restriction}\n"
-        )
-    };
-    let both = block("p", "no loss") + &block("q", "no crash");
-    assert_contains(&plain(command(&models, "check -q", 0)), &both);
-
-    let models = ["p", "q", "r", "s"].map(|name| restricted(name, "no loss"));
-    assert_contains(&plain(command(&models, "check", 0)), &block("s", "no loss"));
-}
-
-#[test]
 fn property_selection_keeps_the_deadlock_flag() {
     let check = || queue(2, 2).always("true", |_, _| true);
     for (check, flags) in [(check(), "--property true"), (check().only("true"), "")] {

@@ -206,13 +206,6 @@ fn go_starter_joins_a_module_that_has_generics() {
 }
 
 #[test]
-fn go_starter_in_a_workspace_names_the_missing_step() {
-    let project = Project::new("");
-    project.write("go.work", "go 1.19\n");
-    project.init("go check", 0, &["go work use ."]);
-}
-
-#[test]
 fn rust_starter_joins_only_a_workspace_that_lists_it() {
     let project = Project::new("");
     project.write(

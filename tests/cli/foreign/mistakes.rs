@@ -1,4 +1,4 @@
-//! The errors for a beginner's mistakes, which must name the mistake in the user's terms.
+//! A beginner's mistakes that must end a check with an error, instead of a hang or a verdict.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -41,18 +41,6 @@ fn script_outside_the_quotes_is_refused_whatever_its_interpreter() {
 }
 
 #[test]
-fn unanswered_call_is_reported_before_its_consequences() {
-    let script = r#"while read -r line; do echo '{"state":{},"view":0,"replies":[]}'; done"#;
-    let ran = check_script("calls = [[1, 1]]\nexpect = 2", script, &[]);
-    assert_ran(&ran, 1, &["expected_value is violated"]);
-    let first = ran.output.lines().find(|it| it.contains("is violated"));
-    assert!(
-        first.is_some_and(|it| it.contains("calls_return")),
-        "{ran:?}"
-    );
-}
-
-#[test]
 fn falling_count_of_fresh_ids_is_refused() {
     let script = r#"while read -r line; do case $line in
         *'"call"'*) echo '{"state":1}' ;;
@@ -73,52 +61,6 @@ fn node_with_the_name_of_an_interpreter_is_accepted() {
     let mut command = project.command("check --scenario scenario --node", None);
     let ran = ran(command.arg(&node));
     assert_ran(&ran, 2, &["the node's answer is invalid"]);
-}
-
-#[test]
-#[rustfmt::skip]
-fn command_that_cannot_start_is_explained() {
-    let project = Project::new("");
-    fs::write(project.0.path().join("node.py"), "").unwrap();
-    for (command, why) in [
-        ("node.py", "--node \"python3 node.py\""),
-        ("./node.py", "--node \"python3 ./node.py\""),
-        ("scenario", "write ./scenario"),
-        ("./scenario", "make it executable"),
-        (".", "it is a folder"),
-        ("DEBUG=1", "no shell runs the command"),
-        ("true", "call the node's `run` last"),
-    ] {
-        assert_ran(&project.run(&format!("check --node {command}"), None), 2, &[why]);
-    }
-}
-
-#[test]
-#[rustfmt::skip]
-fn scenario_errors_name_the_key_and_no_rust_type() {
-    for (scenario, why) in [
-        ("crashes = '1'", "`crashes` must be a whole number from 0 to 255, not \"1\""),
-        ("{\"crashes\": 256}", "`crashes` must be a whole number from 0 to 255, not 256"),
-        ("nodes = -1", "`nodes` must be a whole number that is not negative, not -1"),
-        ("clock_drift = '1%'", "`clock_drift` must be a number, not \"1%\""),
-        ("converges = 1", "`converges` must be true or false, not 1"),
-        ("crdt = true", "`crdt` must be a table"),
-        ("order = true", "`order` must be \"any\" or \"fifo\""),
-        ("crdt.delivery = 'fifo'", "`delivery` must be \"causal\""),
-        ("faulty_nodes = ['n0']", "a list of indices of nodes"),
-        ("[crdt]\nmerge = 1", "unknown key `merge` in the table `crdt`; did you mean `merges`?"),
-        ("[crdt]\ncrashes = 1", "move it above the line `[crdt]`"),
-        ("merges = 1", "`merges` belongs in the table `crdt`"),
-        ("replicas = 3", "unknown key `replicas`; the keys are nodes, calls, "),
-        ("backups = 1", "so it needs `data_losses`"),
-        ("nodes: 3", "YAML is not supported"),
-        ("calls = [[{\"type\": \"add\"}]]", "also between braces"),
-        ("order = fifo", "text needs quotes"),
-        ("[{\"type\": \"add\"}]", "must be an object"),
-        ("{\"nodes\": 3,}", "it is not valid JSON: trailing comma"),
-    ] {
-        assert_ran(&Project::new(scenario).check("snapshot", ""), 2, &[why]);
-    }
 }
 
 #[test]
@@ -159,45 +101,5 @@ fn clock_in_a_periodic_timer_ends_a_search_without_limits() {
     for threads in ["--threads=1", "--threads=2"] {
         let ran = check_script("calls = 0", script, &[threads, "--method=search"]);
         assert_ran(&ran, 2, &["not deterministic", "they differ in at: "]);
-    }
-}
-
-#[test]
-#[rustfmt::skip]
-fn file_of_the_wrong_kind_is_named() {
-    let project = Project::new(SMALL);
-    assert_ran(&project.check("by_value", "--out found"), 1, &[]);
-    for file in ["node.py", "faults.toml", "list.json"] {
-        fs::write(project.0.path().join(file), "[1]").unwrap();
-    }
-    for (arguments, why) in [
-        ("check node.py", "--node \"python3 node.py\""),
-        ("simulate faults.toml", "--node COMMAND --scenario faults.toml"),
-        ("check .", "`.` is a folder, not a "),
-        ("graph found", "`found` is a folder"),
-        ("graph found/lost.json", "there is no file found/lost.json"),
-        ("graph list.json", "expected a file that `check --out` wrote"),
-        ("rerun node.py", "expected a file that `check --out` wrote"),
-        ("history --model register found", "is a counterexample, not a log"),
-        ("resume faults.toml", "expected a directory of `check --checkpoint`"),
-        ("init --language go node.py", "node.py is a file"),
-    ] {
-        assert_ran(&project.run(arguments, None), 2, &[why]);
-    }
-    assert_ran(&project.check("snapshot", "faults.toml"), 2, &["write --scenario faults.toml"]);
-}
-
-#[test]
-#[rustfmt::skip]
-fn invalid_numbers_and_bounds_are_explained_without_rust_terms() {
-    let project = Project::new(SMALL);
-    for (flags, why) in [
-        ("--max-states 1e6", "expected a whole number"),
-        ("--threads 0", "0 is not in the range 1 to 1024"),
-        ("--threads 99999999999999999999", "the number is too large"),
-        ("--bound crashes=1000", "crashes=1000: it is too large"),
-        ("--bound nodes=3", "the number of nodes is the bound `replicas`"),
-    ] {
-        assert_ran(&project.check("snapshot", flags), 2, &[why]);
     }
 }

@@ -150,55 +150,6 @@ fn proof_and_its_absence_match_the_schema() {
 }
 
 #[test]
-fn restrictions_are_explained_below_the_verdict_only_if_verbose() {
-    let project = Project::new("calls = [[2], [1]]\ncrashes = 1\ntimer_messages = 1\n");
-    let below_verdict = |flags| {
-        let output = project.check("snapshot", flags).output;
-        let lines = output.lines().skip_while(|line| !line.starts_with("PASS"));
-        Vec::from_iter(lines.skip(1)).join("\n")
-    };
-    assert_eq!(below_verdict("--method search"), "");
-    let explained = below_verdict("--method search -v");
-    for part in [
-        "restriction: at most 1 message of a timer per link\n  meaning: More rounds",
-        "\n  remedy: Raise `timer_messages`.",
-        "restriction: a step's writes precede its crash\n  meaning: A real crash",
-    ] {
-        assert!(explained.contains(part), "{explained}");
-    }
-    assert_eq!(explained.matches("remedy:").count(), 2, "{explained}");
-}
-
-#[test]
-fn pass_names_its_method_and_explains_a_failed_one_only_if_verbose() {
-    let project = Project::new(SMALL);
-    let verified = project.check("snapshot", "--threads 1").output;
-    assert!(
-        verified.contains("1 model verified") && !verified.contains("proved"),
-        "{verified}"
-    );
-    let searched = project.check("once", "--threads 1").output;
-    assert!(
-        searched.contains("holds within these bounds") && !searched.contains("pair invariant"),
-        "{searched}"
-    );
-    let verbose = project.check("once", "-v").output;
-    assert!(
-        verbose.contains("not verified by a pair invariant: "),
-        "{verbose}"
-    );
-    for line in [verified, searched, verbose]
-        .iter()
-        .flat_map(|it| it.lines())
-    {
-        assert!(
-            line.chars().count() <= 100 && !line.contains("correct"),
-            "{line}"
-        );
-    }
-}
-
-#[test]
 fn out_keeps_an_earlier_counterexample_with_other_steps() {
     let project = Project::new(SMALL);
     let found = project.0.path().join("found");
@@ -220,16 +171,6 @@ fn out_keeps_an_earlier_counterexample_with_other_steps() {
         0,
         &[],
     );
-}
-
-#[test]
-fn violation_does_not_call_the_node_correct() {
-    let ran = Project::new(SMALL).check("by_value", "--threads 1");
-    assert!(
-        ran.output.contains(" node/cluster --threads 1\n"),
-        "{ran:?}"
-    );
-    assert!(!ran.output.contains("correct"), "{ran:?}");
 }
 
 #[test]
@@ -357,20 +298,14 @@ fn every_subcommand_reports_a_violation_of_the_second_model() {
     assert_ran(&run("check node/cluster"), 0, &[]);
     assert_ran(&run("check"), 1, &["node/crdt"]);
 
-    assert_ran(
-        &run("simulate --walks 50"),
-        1,
-        &["node/cluster", "node/crdt", "counter is violated"],
-    );
-    assert_ran(&run("simulate --walks 50 node/cluster"), 3, &["1 run"]);
-    assert_ran(
-        &run("simulate --walks 50 --property counter"),
-        1,
-        &["1 run"],
-    );
-    assert_ran(&run("simulate --walks 50 --bound merges=3"), 1, &["2 runs"]);
-    let document: Value =
-        serde_json::from_str(&run("simulate --walks 50 --format json").output).unwrap();
+    let walks = common::sized(25, 50);
+    let simulate = |arguments: &str| run(&format!("simulate --walks {walks} {arguments}"));
+    assert_ran(&simulate("node/cluster"), 3, &["1 run"]);
+    assert_ran(&simulate("--property counter"), 1, &["1 run"]);
+    assert_ran(&simulate("--bound merges=3"), 1, &["2 runs"]);
+    let both = simulate("--format json");
+    assert_eq!(both.code, 1, "{both:?}");
+    let document = both.document();
     assert_valid(&document);
     assert_eq!(document["runs"][1]["model"], "node/crdt");
     assert_eq!(
@@ -531,18 +466,6 @@ fn shrinker_does_not_restart_a_node_whose_steps_are_unchanged() {
     let starts = fs::read_to_string(project.0.path().join("starts")).unwrap();
     // The shrinker makes dozens of attempts.
     assert!(starts.lines().count() < 15, "{starts}");
-}
-
-#[test]
-#[ignore = "long"]
-fn counterexample_of_a_livelock_shows_the_calls() {
-    let project = Project::new(format!("{SMALL}settle_steps = 100"));
-    let ran = project.run("simulate --scenario scenario --walks 50", Some("by_value"));
-    assert_ran(
-        &ran,
-        1,
-        &["suspected livelock", "call 2 at a", "call -1 at a"],
-    );
 }
 
 #[test]

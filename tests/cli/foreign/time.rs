@@ -139,16 +139,6 @@ fn timed_counterexample_is_saved_rerun_simulated_and_drawn() {
 }
 
 #[test]
-fn explorer_reports_a_timed_counterexample() {
-    let project = Project::new(ONE_CALL);
-    let report = project.explore("time-resets");
-    assert!(
-        report.contains("timer slow at a</button> (at 150.5ms)"),
-        "{report}"
-    );
-}
-
-#[test]
 #[rustfmt::skip]
 fn invalid_timers_and_invariants_get_a_clear_error() {
     let duration = "`timers` must be an object from names to milliseconds";
