@@ -102,6 +102,7 @@ pub struct Limits {
     /// its connection meanwhile.
     pub message: Duration,
     /// The timeout for the reply to a request that waits for new chunks (a live exchange), or `None` for no timeout.
+    /// It is extended by `idle`, for which the server holds its reply back.
     pub live: Option<Duration>,
     /// The time without a new entry after which a partial page is offered (spec 3.1). An offer whose chunks another
     /// peer is delivering is looked at anew after each such period (spec 7.1).

@@ -158,8 +158,12 @@ async fn read(
 /// Returns the timeout for reading a message of this kind, or `None` for no timeout.
 fn patience(limits: &Limits, kind: Kind, purpose: Option<Purpose>) -> Option<Duration> {
     match (kind, purpose) {
-        // A live offer waits for new entries, and the want follows it.
-        (Kind::Offer, Some(Purpose::Pull { range, .. })) if range.to == MAX => limits.live,
+        // A live offer waits for new entries. Its server then waits for further ones, so a timeout that left no room
+        // for that would end every exchange before its offer.
+        (Kind::Offer, Some(Purpose::Pull { range, .. })) if range.to == MAX => {
+            limits.live.map(|live| live.saturating_add(limits.idle))
+        }
+        // The want follows the offer, however late that is.
         (Kind::Want, _) => None,
         _ => Some(limits.message),
     }

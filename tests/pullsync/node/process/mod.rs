@@ -236,8 +236,8 @@ fn exchanges_that_miss_their_deadline_are_repeated_and_leak_no_handler() {
     let rate = Arc::new(AtomicU64::new(u64::MAX));
     let proxy = Proxy::throttled(listen.parse().expect("an address"), Arc::clone(&rate));
     let peer = proxy.address().to_string();
-    // The source waits half a second for further chunks before it makes an offer, so the live deadline must be longer.
-    let arguments = ["--peer", &peer, "--deadline", "1", "--live-deadline", "1.5"];
+    // This live deadline is shorter than the half second for which the source awaits further chunks before an offer.
+    let arguments = ["--peer", &peer, "--deadline", "1", "--live-deadline", "0.4"];
     let mut puller = home.start("puller", PULLER, &arguments);
     puller.ready();
     replicated(&mut source, &mut puller, 20);
