@@ -47,7 +47,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     NotExpressible {
         id: "D9",
         reason: "In a framed log, the leftover bytes form a torn tail, which does harm only \
-            together with D8 (keep_torn_tail). Tests of the core reproduce them.",
+            together with D8 (keep_torn_tail). A test of the core shows the defect in the text profile.",
     },
     fixed_upstream("D11"),
     NotExpressible {
@@ -102,8 +102,8 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     },
     NotExpressible {
         id: "D34",
-        reason: "A model requires deterministic steps. A test of the core checks that equal runs \
-            produce equal bytes.",
+        reason: "A model requires deterministic steps. Random traces check that a replay \
+            produces the recorded bytes again.",
     },
     NotExpressible {
         id: "D35",

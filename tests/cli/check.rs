@@ -85,8 +85,8 @@ fn partitions_cover_every_run_once() {
     parts.sort();
     all.sort();
     assert_eq!((parts, all.len()), (all.clone(), 7));
-    // An empty partition is not an error.
-    assert_eq!(toys("check pair --partition 3/3").code, 0);
+    // A job that checks nothing must not pass.
+    assert_eq!(toys("check pair --partition 3/3").code, 2);
 }
 
 #[test]

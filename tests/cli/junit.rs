@@ -112,7 +112,7 @@ fn late_error_keeps_the_results() {
     let folder = folder();
     let mut check = command(&[
         "check",
-        "catalog/clean_up@correct",
+        "catalog/tables@correct",
         "--junit",
         &folder.expand("~/junit"),
     ]);

@@ -31,7 +31,6 @@ mod process;
 #[cfg(feature = "proofs")]
 mod prove;
 mod references;
-mod report;
 mod rerun;
 mod resume;
 mod saved;

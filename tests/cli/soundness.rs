@@ -217,19 +217,6 @@ fn omissions_are_in_text_and_json_and_can_be_allowed() {
     let allowed = "check --strict --allow vacuous:idle";
     command(&models, allowed, 0, "count: allowed vacuous:idle");
     command(&models, "check --strict --property grows", 0, "");
-    let ran = command(
-        &models,
-        "check --partition 2/2 --format json",
-        0,
-        "warning: no run is selected",
-    );
-    assert!(ran.document()["warnings"][0].is_string());
-    command(
-        &models,
-        "check --partition 2/2 --strict",
-        2,
-        "error: no run is selected",
-    );
 }
 
 #[test]

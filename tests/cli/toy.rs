@@ -35,9 +35,7 @@ const BARE: System = system("bare", Vec::new);
 pub(crate) const SYSTEMS: &[System] =
     &[TANK, LEAKY, BROKEN, SILENT, BIG, PANICKING, PAIR, ODD, BARE];
 
-/// The passing systems, for reports.
-pub(crate) const PASSING: &[System] = &[TANK, PAIR];
-/// Like [`PASSING`], with one variant fewer and larger tanks.
+/// The tank with one variant fewer and larger tanks, and the pair.
 pub(crate) const CHANGED: &[System] = &[system("tank", || vec![Box::new(changed())]), PAIR];
 
 const fn system(name: &'static str, models: fn() -> Vec<Box<dyn Subject>>) -> System {
