@@ -54,8 +54,8 @@ impl CommitError {
     }
 }
 
-/// Writes these totals and all staged changes. With [`CommitMode::Synced`], returns once they and all earlier ones are durable.
-/// `failure` has the error of the first failed commit, which later ones repeat.
+/// Writes these totals and all staged changes. With [`CommitMode::Synced`], returns once they and all earlier ones are
+/// durable. `failure` has the error of the first failed commit, which later ones repeat.
 pub(super) fn commit(
     shared: &Mutex<Engine>,
     signals: &Signals,
@@ -63,34 +63,39 @@ pub(super) fn commit(
     totals: &[Counted],
     mode: CommitMode,
 ) -> Result<(), CommitError> {
-    // The caller holds the lock, so that another caller who is refused finds the cause.
-    let fail = |engine: &Engine, error| {
-        let cause = engine
-            .storage
-            .store
-            .failed_write
-            .get()
-            .filter(|_| matches!(error, CallError::Stopped));
-        failure
-            .get_or_init(|| cause.cloned().unwrap_or_else(|| CommitError::failed(error)))
-            .clone()
-    };
+    // Clients wait for this commit, so it takes the lock in the way that makes background work pause.
     let mut engine = signals.lock(shared);
-    // A commit that fails or panics has lost the counts that it took.
+    // A commit that fails or panics has lost the counts that it took, also those of other threads. Their own commits
+    // would find nothing to write, and must not succeed.
     if let Some(failure) = failure.get() {
         return Err(failure.clone());
     }
     let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals, mode)));
     let committed = committed.unwrap_or_else(|panic| {
         engine.staging.alerts.stop();
-        fail(&engine, CallError::Stopped);
+        record_failure(&engine, failure, CallError::Stopped);
         resume_unwind(panic)
     });
-    committed.map_err(|error| fail(&engine, error.into()))?;
+    committed.map_err(|error| record_failure(&engine, failure, error.into()))?;
     if mode == CommitMode::Written {
         return Ok(());
     }
-    sync_log(shared, engine).map_err(|error| fail(&locked(shared), error))
+    sync_log(shared, engine).map_err(|error| record_failure(&locked(shared), failure, error))
+}
+
+/// Sets `failure` unless it is set, and returns it. The engine is still locked, so the next commit finds the failure.
+fn record_failure(
+    engine: &Engine,
+    failure: &OnceLock<CommitError>,
+    error: CallError,
+) -> CommitError {
+    // `Stopped` names no cause. If a write outside a commit has stopped the process, such as that of a merge, the store
+    // has kept its error.
+    let cause = match (error, engine.storage.store.failed_write.get()) {
+        (CallError::Stopped, Some(failed_write)) => failed_write.clone(),
+        (error, _) => CommitError::failed(error),
+    };
+    failure.get_or_init(|| cause).clone()
 }
 
 /// Unlocks the engine, and then syncs its log if that has unsynced records.
