@@ -36,6 +36,7 @@ pub(super) fn migrate(store: &mut CounterDatabase, node: &str) -> Result<(), Err
     actions::migrate(store, node)
 }
 
+/// Removes the blocks and the other records of earlier formats, after merging the versions that only the blocks have.
 fn prune(store: &mut CounterDatabase) -> Result<(), Error> {
     let (is_current, has_blocks) = store.read(|from| {
         let has_blocks = BLOCKS.open(from)?.scan(b"")?.record().is_some();

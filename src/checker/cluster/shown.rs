@@ -277,6 +277,7 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::LoseData { node }
             | ActionOf::Die { node }
             | ActionOf::CutLink { to: node, .. } => at(MarkKind::Fault, node),
+            // Such a partition belongs to no single node, so it is shown in the first lane.
             ActionOf::PartitionGroups { .. } => at(MarkKind::Fault, &0),
             ActionOf::Crash { node, .. } => at(MarkKind::Crash, node),
             ActionOf::CrashDuring { action: step, .. }

@@ -785,6 +785,7 @@ impl<P: Protocol> Cluster<P> {
                         .answerer(state, *node, query)
                         .is_some_and(|(peer, _)| peer == *from)
             }
+            // An unanswered query is a fault if some peer could have answered it, and otherwise an ordinary timeout.
             ActionOf::GiveUp { node, query } | ActionOf::FailQuery { node, query } => {
                 let is_fault = matches!(action, ActionOf::FailQuery { .. });
                 running(*node).is_some_and(|machine| {
@@ -802,6 +803,7 @@ impl<P: Protocol> Cluster<P> {
                         && self.connection_ticks(state, *node).contains(tick)
             }
             ActionOf::Close { node } => running(*node).is_some(),
+            // No node handles these actions as a step of its own.
             ActionOf::Lose { .. }
             | ActionOf::Crash { .. }
             | ActionOf::CrashDuring { .. }

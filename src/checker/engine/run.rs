@@ -86,6 +86,7 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Like [`Self::run`] in memory, where every error is part of the findings.
     pub(super) fn run_in_memory(&self, model: &Description<'_>) -> Findings {
         let findings = self.run(model, &Backend::Memory);
         findings.expect("errors in memory are part of the findings")
@@ -139,17 +140,20 @@ impl<'a> Search<'a> {
     /// Adds the gaps of a search that the user has not asked for: the default memory limit, omitted properties and a
     /// collision of fingerprints.
     fn add_caveats(&self, model: &Description<'_>, limits: &Limits, findings: &mut Findings) {
-        // The user has set no limit, so the report must say which one the search has reached.
+        // The user has set no limit, so the report must say which one the search has reached. Under `ulimit`, that may
+        // not be the default one. A violation decides the run, however early the search has ended.
         if findings.run.stop == Some(Stop::Memory)
             && limits.memory.is_none()
             && !has_address_space_limit()
             && !findings.has_violation()
         {
+            // A search has no preferred size, so `usize::MAX` leaves only the cap that the machine's memory sets.
             let megabytes = Limits::default_memory(usize::MAX) / 1_000_000;
             let cut = format!("the default memory limit of {megabytes} MB ended the search");
             findings.run.cuts.push(cut);
         }
-        // A property that the search could not see is unknown, so that the check does not pass without it.
+        // A property that the search could not see is unknown, so that the check does not pass without it. Only liveness
+        // properties are omitted, and with `safety_only` the user has not asked for those.
         let omitted = model.schema().omitted.iter();
         for property in omitted.filter(|_| !model.options.safety_only) {
             let why = "`Model::properties` omits them; use `Check::declared`";

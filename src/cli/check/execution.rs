@@ -143,6 +143,7 @@ impl Check {
     /// Returns the names of the variants whose expected counterexamples the user has asked for.
     fn saved_variants(&self, registry: &Registry) -> Result<BTreeSet<String>> {
         let mut names = self.names.clone();
+        // A variant is asked for by a name of the form `model@variant`, or by `--faults`.
         names.retain(|name| self.faults || name.contains('@'));
         if self.out.is_none() || names.is_empty() && !self.faults {
             return Ok(BTreeSet::new());

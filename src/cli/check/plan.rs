@@ -161,8 +161,10 @@ impl Check {
     }
 }
 
-/// Returns whether the full model is checked without a bound that was set. Only the quick model can reject a bound.
+/// Returns whether the full model is checked without a bound for which `set_bound` has just succeeded. That call tries
+/// the bound only on the quick model, so a different value in the full one means that it has no effect there.
 fn is_ignored_in_full(selected: &Selected, bound: &str) -> bool {
     let value = |budget| selected.subject.bounds(budget).remove(bound);
+    // Only the correct model, which is `None`, has a full form. A variant is the same under both budgets.
     selected.variants.contains(&None) && value(Budget::Full) != value(Budget::Quick)
 }

@@ -733,6 +733,7 @@ impl Cluster {
                     .filter(|timer| self.can_fire(node, timer, earliest))?
                     .clone();
                 event.name = timer.name.as_deref().map(Into::into);
+                // A timer with a duration fires at its deadline, and `advance` lowers this time to the earliest one.
                 if timer.duration.is_some() {
                     event.time = u64::MAX;
                 }

@@ -47,6 +47,7 @@ pub fn attempt(
         Ok(panic) => (panic.0, true),
         Err(panic) => (panic, false),
     };
+    // The panic is final if the order was still breadth first, and nothing could have ended the search before it.
     if !speculation.withdraw() && !speculation.may_stop {
         resume_unwind(panic);
     }
@@ -58,6 +59,8 @@ pub fn attempt(
     }
 }
 
+/// Searches with the lookahead. Searches again, breadth first, if the first pass has found a violation whose path may not
+/// be the shortest, or if its deep states are too costly.
 fn search<'a>(
     model: &'a Description<'a>,
     expander: &'a Expander<'a>,

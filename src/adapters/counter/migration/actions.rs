@@ -22,6 +22,7 @@ use crate::stats::{delete_local, has_local, load_local, write_local};
 /// The identifier types of the tables. No block is stored, so the type of addresses does not matter.
 type PostIds = Text<u32>;
 
+/// Replaces the recorded actions of `node` by tags. Changes nothing if the store is already migrated.
 pub(super) fn migrate(store: &mut CounterDatabase, node: &str) -> Result<(), Error> {
     let missing = store.read(|from| {
         if has_actions(read_format(from)?.as_deref()) && !has_local(from)? {

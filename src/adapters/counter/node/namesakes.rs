@@ -32,6 +32,7 @@ pub(super) struct Registration<'a> {
 }
 
 impl Namesakes {
+    /// Records a connection to the process `incarnation` of the node `name`.
     pub(super) fn connect<'a>(
         &'a self,
         name: &'a str,

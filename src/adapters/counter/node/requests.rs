@@ -267,7 +267,7 @@ impl Requests {
             return Ok(());
         }
         if will_count {
-            // A read would give no place to a counter without counts.
+            // A read would give no place to a counter without counts, so this adds zero instead.
             Process::count(&**counter, Direction::Incr, key, 0)?;
         } else {
             counter.locked().sums(&DataKey::parse(key)?)?;

@@ -102,6 +102,7 @@ impl Shared {
             return ended;
         }
         let registration = self.namesakes.connect(peer, incarnation);
+        // Another process of this name is connected, so every sender must check at once whether its peer is still alive.
         if registration.has_namesake() {
             let _engine = self.counter.locked();
             self.probes.fetch_add(1, Relaxed);
@@ -129,6 +130,8 @@ impl Shared {
         link.limit(limits.timeouts.progress)?;
         let peer = registration.incarnation;
         let mut is_active = false;
+        // Sending begins only once the commits from before this connection are published (CTR-25). Until then, the loop
+        // publishes them in slices.
         let earlier = self.counter.staging.cache().sweep_end();
         let mut probes = self.probes.load(Relaxed);
         loop {

@@ -189,6 +189,7 @@ mod tests {
 
     #[test]
     fn any_hash_function_finds_each_key_among_a_bounded_number_of_rows() {
+        // The low bits of a hash select the bucket, and its top byte is the tag. The last function mixes all bits.
         let constant = |_| 0;
         let one_bucket = |key: u64| key << 56;
         let one_tag = |key| key / 100;

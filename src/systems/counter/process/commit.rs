@@ -92,7 +92,8 @@ impl<S: Store> Process<S> {
     /// Shrinks the cache and the log again after a commit of `staged_bytes`.
     fn free_space(&mut self, staged_bytes: usize) -> Result<(), S> {
         // Staged counters cannot be evicted, so the cache may have outgrown its capacity. The record is already in the
-        // log, so a failure must not say that nothing was applied.
+        // log, so a failure must not say that nothing was applied. Both calls report a failure of the store as
+        // `Applied::Unknown` themselves, so restating the eviction's error is only a safeguard.
         self.evict_if_full()
             .map_err(|error| error.applied(Applied::Unknown))?;
         self.advance_checkpoint(staged_bytes)

@@ -232,6 +232,7 @@ impl<S: Store> Process<S> {
         // The lock keeps a staged amount from being missed, or added twice.
         let mut cache = self.staging.cache();
         let mut sums = self.sums_in(&mut cache, key)?;
+        // A reader adds the whole totals of the handles and writers, so their part in the cache must not count twice.
         for direction in [Direction::Incr, Direction::Decr] {
             let absorbed = self.absorbed.get(&(direction, key.clone()));
             let sum = &mut sums[direction as usize];

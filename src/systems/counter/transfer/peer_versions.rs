@@ -269,6 +269,7 @@ impl Hash for PeerVersions {
 /// Records that a cell is about to be lost, although its counter stays cached.
 fn forget(cell: &Cell, writers: &mut [WriterState]) {
     if cell.owner != FREE.owner {
+        // An owner is twice the writer's id plus the direction.
         writers[cell.owner as usize / 2].is_complete = false;
     }
 }

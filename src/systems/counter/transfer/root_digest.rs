@@ -85,6 +85,7 @@ mod tests {
     /// Nodes of different releases compare their root digests.
     #[test]
     fn root_digest_is_the_sum_of_specified_hashes() {
+        // An entry's hash covers the hash of its key, and then its priority (3) and total (5) as 64 bits each.
         let bytes = [xxh3_128(b"a"), (3 << 64) + 5].map(u128::to_be_bytes);
         let expected = xxh3_128(bytes.as_flattened()).to_be_bytes();
         assert_eq!(root_digest(&[("a", [0, 0], [3, 5])]), RootDigest(expected));

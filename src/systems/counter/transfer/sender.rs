@@ -290,6 +290,7 @@ impl Sender {
             // A range with the whole table would only repeat the comparison of the root digests.
             if self.cursor.is_none() && matches!(&*digests, [only] if only.first.is_empty()) {
                 digests.clear();
+                // The default span covers the whole table.
                 self.spans.push_back(Span::default());
             }
             let spans = digests.iter().map(|range| Span {
@@ -411,6 +412,7 @@ impl Sender {
     pub(super) fn replied(&mut self, differs: &[bool]) {
         let is_different = |number: usize| differs.get(number) != Some(&false);
         match self.in_flight.take() {
+            // The root digest is the only range of its message. If it differs, the coarse ranges begin at the first key.
             Some(InFlight::RootDigest) if is_different(0) => self.cursor = Some(String::new()),
             Some(InFlight::CoarseRanges(spans)) => {
                 let spans = spans.into_iter().enumerate();

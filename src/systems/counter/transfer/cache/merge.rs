@@ -244,6 +244,7 @@ impl Cache {
         versions.collect()
     }
 
+    /// Returns the table's version of an entry of a cached counter, or `None` if the cache does not know it.
     #[inline]
     fn stored_version(&self, position: u32, key: &Key) -> Option<Version> {
         let slot = &self.slots[position];

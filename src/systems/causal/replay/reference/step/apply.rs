@@ -62,6 +62,7 @@ impl State {
 
     /// Returns the next entry to deliver or purge, or `None` if all wait or the node halts.
     pub(super) fn found(&mut self) -> Option<Found> {
+        // If a seeded bug can affect the scan, the faulty scan takes the place of the correct one.
         if faulty::may_stray(self) {
             return faulty::found(self);
         }
