@@ -58,6 +58,7 @@ struct Tables {
 }
 
 impl Row {
+    /// Returns a route as it is inserted: active, and in group 1. Only a move assigns another group, which is 2.
     const fn new(start: u8, end: u8) -> Self {
         Self {
             start,
@@ -136,6 +137,7 @@ impl Tables {
                 rows[at + 1].start = key;
             }
             Action::Merge(key) => {
+                // A merge joins the two routes that meet at `key`. Keys are single bytes, so the left one owns `key - 1`.
                 let left = owner(key - 1)?;
                 let right = owner(key)?;
                 let is_alike =

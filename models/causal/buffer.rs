@@ -71,6 +71,7 @@ impl Member {
         }
     }
 
+    /// Gives a message to the buffer, and checks its deliveries or its refusal. At most `limit` messages may wait.
     fn receive(&mut self, message: usize, sent: &[Sent], limit: usize) -> Comparison {
         if !self.delivered.contains(&message) {
             self.waiting.insert(message);
@@ -99,6 +100,7 @@ impl Member {
                 ));
                 compare!(
                     "whether a refusal finds the buffer full",
+                    // The reference still includes the message that has just arrived.
                     self.waiting.len() > limit,
                     true
                 );
@@ -310,6 +312,7 @@ impl Pair for Group {
                     &NAMES[0],
                 );
                 story::event(MarkKind::Start, &NAMES[0]);
+                // Members start as incarnation 1, and only `a` restarts, once. The seeded bug reuses the first incarnation.
                 if has_disk {
                     self.members[0].buffer.restart(2);
                 } else {

@@ -112,6 +112,7 @@ impl Replica {
             expected,
             sums_text
         );
+        // These are the two sums of `x` in `SUMS`.
         let [increments, _, decrements, _] = expected;
         compare!(
             format!("the difference of x at {name}"),
@@ -150,6 +151,7 @@ impl Replica {
 impl Ring {
     /// Counts by key, and requires that a handle gives the same result.
     fn count(&mut self, node: usize, sum: usize) -> Comparison {
+        // Only `a` restarts, which uses up its backup. It then counts as a new writer.
         let has_restarted = node == 0 && self.backup.is_none();
         let writer = if has_restarted { RESTARTED } else { node };
         let (key, direction) = SUMS[sum];
@@ -306,6 +308,7 @@ impl Pair for Ring {
         "only replica a restarts, and only once, with an empty disk or a backup of its first count",
     ];
 
+    /// Starts after `a` has incremented `x`, taken its backup, and sent the change to `b`.
     fn new(_: &str, reuses_generation: bool) -> Self {
         let mut ring = Self {
             replicas: array::from_fn(|node| Replica::new(node, 1)),
@@ -336,6 +339,7 @@ impl Pair for Ring {
             sum: 0,
             push: Push::Delivered,
         });
+        // Each replica pulls only from its predecessor in the ring.
         actions.extend([(0, 1), (1, 2), (2, 0)].map(|(from, to)| Action::Pull { from, to }));
         if self.backup.is_some() {
             actions.extend([false, true].map(|has_backup| Action::Restart { has_backup }));

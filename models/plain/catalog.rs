@@ -65,6 +65,7 @@ impl Model for Catalog {
         let mut store = Memory::default();
         // Route 1 assigns all keys to group 1.
         let routes = vec![Route::new(1, "".into(), None, 1)];
+        // The save expects version 0, which is that of an empty catalog.
         let plan = SavePlan::prepare(&store, &SETTINGS, 0, routes).expect("a valid table");
         plan.apply(&mut store, &SETTINGS).expect("no conflict");
         vec![State {
@@ -119,6 +120,7 @@ impl Model for Catalog {
             }
             Action::WriteUnrelatedKey => {
                 let batch = [Mutation::put("unrelated".into(), "value".into())];
+                // Nothing else writes this key, so a read at timestamp 0 cannot conflict. The store picks its next timestamp.
                 let written = store.apply(&batch, 0, CommitAt::After(0));
                 written.expect("no conflict");
                 next.has_unrelated_write = true;

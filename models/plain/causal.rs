@@ -96,6 +96,7 @@ impl Model for Causal {
                 if !self.has_bug {
                     delivered.extend(ready.expect("a valid message"));
                 } else if !delivered.contains(&id) {
+                    // The seeded bug: the node delivers on arrival, whatever its buffer says.
                     delivered.push(id);
                 }
                 receiver.waiting.insert(id);

@@ -130,6 +130,7 @@ impl Pullsync {
     /// Returns the position of the pending write that the disk performs next.
     fn next_write(&self, state: &State) -> usize {
         if self.has_bug {
+            // The seeded bug: the newest write goes first, so a seal overtakes its chunks.
             state.writes.len() - 1
         } else {
             0

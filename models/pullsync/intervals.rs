@@ -177,6 +177,7 @@ impl Checked {
         Ok(())
     }
 
+    /// Checks that the set survives encoding, and compares its gaps and its queries of ranges with the reference.
     fn check_queries(&self) -> Result<(), Violation> {
         let set = &self.set;
         let parsed = IntervalSet::decode(set.encode().as_bytes());
@@ -232,6 +233,7 @@ impl Checked {
         let set = &self.set;
         let is_inside = |(first, last): (u64, u64)| from <= first && last <= to;
         let held = self.ranges_where(|span, is_held| is_held && is_inside(span));
+        // Numbers below the set's lower limit never count as missing.
         let missing =
             self.ranges_where(|span, is_held| !is_held && is_inside(span) && span.0 >= self.limit);
         let outside = self.ranges_where(|span, is_held| is_held && !is_inside(span));

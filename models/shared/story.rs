@@ -151,6 +151,8 @@ pub fn marks<M: Model<Action: Clone>>(
     })))
 }
 
+/// Turns the events of each step into its marks, and links each arrival or loss to the step that sent the message.
+/// Steps count from 1, and step 0 stands for a message that was in flight initially.
 fn draw(steps: Vec<Vec<Event>>) -> Vec<Vec<Mark>> {
     let mut in_flight: Vec<(Message, usize)> = Vec::new();
     let mut rows = Vec::new();
@@ -163,6 +165,7 @@ fn draw(steps: Vec<Vec<Event>>) -> Vec<Vec<Mark>> {
                 Event::Ended(kind, message) => {
                     let index = in_flight.iter().position(|(sent, _)| *sent == message);
                     let sent = match index {
+                        // A message that can arrive again stays in flight.
                         Some(index) if kind == MarkKind::Repeated => in_flight[index].1,
                         Some(index) => in_flight.remove(index).1,
                         None => 0,

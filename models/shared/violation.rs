@@ -108,6 +108,7 @@ pub fn describe(property: Option<&'static str>, text: &dyn Fn() -> String) {
 }
 
 /// Returns the first description that `run` gives for `property`.
+/// A predicate does not know the name of its property, so its descriptions are found under `None`.
 fn first_description<T>(property: Option<&str>, run: impl FnOnce() -> T) -> Option<String> {
     let mut events = story::collect(Topic::Violations, run).into_iter();
     events.find_map(|event| match event {

@@ -108,6 +108,7 @@ fn store(store: &Memory, settings: &Settings) -> Value {
             keys::delta_version(&pair.key).unwrap_or(0)
         ),
     };
+    // The scan has no limit, and reads at the greatest timestamp to see the newest values.
     let deltas = store.scan_at(log, usize::MAX, u64::MAX).unwrap_or_default();
     let floor = get(store, keys::DELTA_FLOOR).and_then(|it| codec::decode_delta_floor(&it).ok());
     let records = Records::newest(store, settings);

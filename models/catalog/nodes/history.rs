@@ -195,10 +195,12 @@ impl History {
     /// Checks the change that a node's step made to the store. `intent` is `None` for a bootstrap, which expects an
     /// empty catalog.
     pub(super) fn wrote(&mut self, last: &State, next: &State, intent: Option<&Intent<'_>>) {
+        // States share their store until a step writes to it.
         if std::ptr::eq(last.store(), next.store()) {
             return;
         }
         let store = next.store();
+        // Every commit of the catalog writes the version record, so an unchanged timestamp there means no commit.
         let ts = store.latest_commit_ts(keys::VERSION).unwrap_or(None);
         if ts == last.store().latest_commit_ts(keys::VERSION).unwrap_or(None) {
             return;
@@ -279,6 +281,7 @@ impl History {
     /// Checks that a commit reuses no route id, and leaves the next id above every id that was ever stored.
     fn note_ids(&mut self, before: &Records, after: &Records) {
         let (old, new) = (&before.routes, &after.routes);
+        // A set of ids is a mask with one bit for each id, so ids from 64 on are not tracked.
         let bit = |route: &Route| 1u64.checked_shl(route.id as u32).unwrap_or(0);
         let came = new
             .iter()
@@ -298,6 +301,7 @@ impl History {
             display::table(new)
         );
         *self.ids |= came;
+        // This is one more than the largest id that was ever stored, or 0 if there was none.
         let largest = 64 - u64::from(self.ids.leading_zeros());
         let counter = after.next_id.unwrap_or(0);
         let fell = counter < before.next_id.unwrap_or(0);
@@ -314,6 +318,7 @@ impl History {
     /// Checks that the delta log has no gap after a commit, and that its newest delta turns `old` into `new`.
     fn note_deltas(&mut self, next: &State, old: &[Route], after: &Records, new: &[Route]) {
         let store = next.store();
+        // The floor is the oldest version in the log. Versions start at 1, so 0 stands for a missing or unreadable floor.
         let floor = get(store, keys::DELTA_FLOOR);
         let floor = floor
             .and_then(|raw| codec::decode_delta_floor(&raw).ok())
@@ -336,6 +341,7 @@ impl History {
             after.version,
             joined(versions().filter(|version| is_missing(*version)), ", ")
         );
+        // A missing delta is a gap, which the checks above cover.
         let Some(record) = get(store, &keys::delta(after.version)) else {
             return;
         };

@@ -278,6 +278,7 @@ impl Nodes {
         Some(())
     }
 
+    /// Crashes a node. Returns `None` if it is not running, or if the budget of crashes is used up.
     fn crash(&self, next: &mut Cluster, node: u8) -> Option<()> {
         let tasks = &next.core.node(node)?.tasks;
         let is_within = tasks.values().any(is_prepared);
@@ -290,6 +291,7 @@ impl Nodes {
             // The node's clients abandon their calls.
             if spec.node == node && usize::from(client.at) < spec.edits.len() {
                 client.pending = None;
+                // An edit that has read its snapshot may have committed, and is not repeated. Any other starts again.
                 if client.seen.take().is_some() {
                     client.at += 1;
                 }
@@ -400,6 +402,7 @@ impl Nodes {
     /// Checks that a client's call has failed for a valid reason. `seen` is the snapshot on which its edit is based.
     fn failed(&self, history: &mut History, error: &Error, seen: Option<&Snapshot>) {
         match error {
+            // Only a split gets this error, when its engine refuses the table that the store has already committed.
             Error::SnapshotVersionStale { .. } => wrong!(
                 history,
                 DurableSplit,
@@ -524,6 +527,7 @@ fn synced(
     let history = &mut next.history;
     let bit = 1 << node;
     if let Task::Syncing(syncing) = before {
+        // The sync has read a table that the engine lacked, but the engine has since moved beyond that version.
         let is_stale = syncing
             .read()
             .is_some_and(|(version, newer)| newer && version < engine_version);

@@ -254,6 +254,7 @@ impl Node {
     /// Flushes the staged counts, after which clients are told that they are as durable as the policy promises.
     pub(super) fn flush(&mut self) -> Outcome {
         // Timers and clients also ask for syncs under the other policies.
+        // Every seventh count stands for such a request.
         let syncs =
             self.deployment.feature != Feature::PeriodicSync || self.counts.is_multiple_of(7);
         self.commit_with(
@@ -266,15 +267,18 @@ impl Node {
         )
     }
 
+    /// Commits the staged counts and these `totals` of handles, and checks the written versions against the references.
     pub(super) fn commit_with(&mut self, totals: &[Counted], mode: CommitMode) -> Outcome {
         let name = self.name();
         self.commit(totals, mode)?;
+        // The counts of an open transaction stay staged, so the store must be unchanged.
         if self.staging.is_in_transaction() {
             return self.observe();
         }
         let running = &self.process.0.storage.store.running;
         let mut written = std::mem::take(&mut self.staged);
         let mut outranks = true;
+        // This keeps every entry, and turns its staged amount into the expected version. The process chooses the priority.
         written.0.retain(|key, version| {
             let old = self.committed.get(key);
             version.total += old.total;

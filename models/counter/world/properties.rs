@@ -23,6 +23,7 @@ impl Halt {
 }
 
 impl From<process::Error<Self>> for Halt {
+    /// Passes on a halt that the simulated store has caused. Any other error that reaches this point is a violation.
     fn from(error: process::Error<Self>) -> Self {
         let (invariant, text) = match error {
             process::Error::Store(_, Self::Killed) => return Self::Failed,

@@ -57,6 +57,7 @@ impl Node {
             let read = copy.cached_sums(path).unwrap_or_default();
             ensure!(
                 JOINS_ARE_DURABLE,
+                // The two sums are those of the increments and of the decrements.
                 (0..2).all(|sum| read[sum] <= logged[sum] + staged[sum]),
                 "{} lets clients read /{path} as {}, but has stored only {} and staged {}",
                 self.name(),
@@ -88,8 +89,10 @@ impl Node {
     /// Counts through handles across two commits and a merge, and reads without the lock.
     pub(super) fn try_handles(&self) -> Outcome {
         let mut copy = self.spare_copy();
+        // Any counter will do. The choice changes with the incarnation, so that it is not always the same one.
         let path = path(self.incarnation as usize % self.deployment.keys);
         let key = DataKey::new(path);
+        // The counts below must not overflow, so a counter whose sums are already huge is skipped.
         if self
             .expected_sums(path)
             .iter()
@@ -113,6 +116,8 @@ impl Node {
             );
             Ok(())
         };
+        // Commits and messages carry totals, not amounts. The handle and the stranger each count 1 per round, so the
+        // total of each is `round`.
         for round in 1..=2 {
             live.handle(&key, Direction::Incr).add_one();
             copy.expect_count(Direction::Incr, path, 1);
@@ -124,13 +129,16 @@ impl Node {
             copy.expect_count(Direction::Decr, path, 1);
             copy.observe()?;
             let theirs = store_key(Direction::Decr, path, &format!("/stranger/{:032x}", 0));
+            // This call bypasses the references for the store and for reads, so both are updated by hand.
             copy.receive_unchecked(&theirs, round)?;
             copy.committed
                 .0
                 .insert(theirs.as_str().into(), version(round));
             copy.oracle
                 .merge(&delta(&[(theirs, version(round))].into_iter().collect()));
+            // The merge must reach a reader of the loaded counter without a further load.
             check(&copy)?;
+            // The store now has the handle's total too, and loading again must not add it a second time.
             copy.load(&key)?;
             copy.observe()?;
             check(&copy)?;

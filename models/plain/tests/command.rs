@@ -58,6 +58,7 @@ fn size_changes_the_model() {
 
 #[test]
 fn unreached_property_fails() {
+    // These sizes are too small to reach a `sometimes` property, which makes the command exit with 1.
     for arguments in ["causal check 2", "pullsync check 2", "broadcast check 1"] {
         let text = run(arguments, 1);
         assert!(text.contains("NOT REACHED"), "{text}");
@@ -67,6 +68,7 @@ fn unreached_property_fails() {
 
 #[test]
 fn size_that_misses_the_bug_fails() {
+    // The seeded bug loses one of two concurrent changes, so a single client cannot show it.
     let text = run("catalog check 1", 1);
     assert!(text.contains("MISSED"), "{text}");
 }

@@ -1,4 +1,7 @@
 //! Edits the maps of `crdts`. Each edit is applied at its author, and returns the operation for the other replicas.
+//!
+//! An `actor` is the id of the replica that edits: the programs use 0 for `a`, and 1 for `b`. A clock such as
+//! `{0: 1, 1: 2}` covers the first edit of actor 0 and the first two of actor 1. Removing a key needs no actor.
 
 /// A map of multi-value registers.
 pub mod registers {

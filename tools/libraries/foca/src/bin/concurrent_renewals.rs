@@ -21,6 +21,7 @@ fn members_stop(renewing: usize) -> bool {
         third.send(node);
     }
     let [first, second] = &mut nodes;
+    // A few round trips give the two members the chance to learn of a new identity.
     for _ in 0..3 {
         first.send(second);
         second.send(first);
@@ -40,6 +41,7 @@ fn members_stop(renewing: usize) -> bool {
 }
 
 fn main() {
+    // A single renewal is harmless. Two at once should be too, but stop both members.
     assert!(!members_stop(1));
     assert!(members_stop(2));
     println!("reproduced: two members have no timers left, and a new identity stays unknown");

@@ -105,6 +105,7 @@ impl Cluster {
 
 fn main() {
     let mut cluster = Cluster::new();
+    // The flag is true once the follower is in the accept phase, that is, synchronized with its leader.
     while cluster.server(FOLLOWER).get_current_leader() != Some((LEADER, true)) {
         cluster.deliver(None);
         cluster.0.iter_mut().for_each(Server::tick);
@@ -121,6 +122,7 @@ fn main() {
     assert_eq!(cluster.server(LEADER).get_decided_idx(), 2);
     assert_eq!(cluster.server(FOLLOWER).get_decided_idx(), 2);
     assert_eq!(cluster.read(LEADER), [('x', 1), ('y', 2)]);
+    // This read is wrong: it should equal the leader's.
     assert_eq!(cluster.read(FOLLOWER), [('y', 2)]);
     println!("reproduced: a follower has decided both writes, and has lost the first");
 }

@@ -39,6 +39,7 @@ fn committed_terms(batch_append: bool) -> [Vec<u64>; 2] {
 }
 
 fn main() {
+    // Without batching, the old leader's log is a prefix of the new one's. With it, its third entry is wrongly committed.
     assert_eq!(committed_terms(false), [vec![1, 1], vec![1, 1, 2]]);
     assert_eq!(committed_terms(true), [vec![1, 1, 1], vec![1, 1, 2]]);
     println!("reproduced: two leaders have committed different entries at the index 3");

@@ -24,6 +24,7 @@ fn serves_stale_read(learners: &[u64]) -> bool {
 }
 
 fn main() {
+    // With two voters left, the read is safe. The bug needs a single voter.
     assert!(!serves_stale_read(&[OLD_LEADER]));
     assert!(serves_stale_read(&[FOLLOWER, OLD_LEADER]));
     println!("reproduced: a leader that is a learner serves a stale read");

@@ -13,6 +13,7 @@ fn main() {
     sync(&c, &b);
 
     assert_eq!(get(&c, "y").as_deref(), Some("b"));
+    // This read is wrong: b has synced from c, so it should have "b" too.
     assert_eq!(get(&b, "y"), None);
     println!("reproduced: a replica shows a value that it does not pass on in a sync");
 }

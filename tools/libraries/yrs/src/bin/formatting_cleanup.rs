@@ -1,4 +1,7 @@
 //! Two replicas exchange the updates of all their edits in causal order, and a character is bold at only one of them.
+//!
+//! Applying a remote update can remove formatting as a new local change. This program forwards only the updates of edits,
+//! so the other replica never learns of that change.
 
 use yrs::types::Attrs;
 use yrs::types::text::YChange;
@@ -29,6 +32,7 @@ fn main() {
     deliver(&a, &[&b1]);
     deliver(&b, &[&a2, &a3]);
 
+    // The two reads should be equal.
     assert_eq!(runs(&a), [("c".to_owned(), Some(Box::new(bold)))]);
     assert_eq!(runs(&b), [("c".to_owned(), None)]);
     println!("reproduced: a character is bold at only one replica");

@@ -1,4 +1,6 @@
 //! An update stays pending after its predecessors have arrived, in text, arrays, XML fragments and maps.
+//!
+//! In each case, the author's read is right. The third replica has the same updates, and should read the same value.
 
 use yrs::types::ToJson;
 use yrs::{
