@@ -156,6 +156,8 @@ fn add_owned<'a, I>(
     });
 }
 
+/// Times receiving and sending. Each input has a name, the sent messages, and the window within which they are shuffled. A
+/// window of 1 keeps their order.
 fn deliveries(survey: &mut Survey, members: usize) {
     let kinds = [Senders::Random, Senders::Rounds, Senders::Restarting];
     let [random, rounds, restarts] =

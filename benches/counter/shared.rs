@@ -50,7 +50,8 @@ pub(crate) fn two_threads(size: usize, [ours, peer, limit]: [&'static str; 3]) -
     add(&mut pairs, ours, &keys, writers, Shared::increment);
     add(&mut pairs, limit, &keys, bare, BareMap::increment);
     let mut measured = pairs.measure();
-    // A thread that waits for the lock gives up its core, so every sample of these counts.
+    // A thread that waits for the lock gives up its core. So the required share of time on a core is 0, and every sample
+    // counts.
     let mut pairs = Pairs::new(0.0);
     add(&mut pairs, peer, &keys, [&locked; 2], |map, key| {
         map.lock().expect(NO_PANIC).increment(key)

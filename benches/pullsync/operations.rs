@@ -277,6 +277,7 @@ fn measure(survey: &mut Survey, shape: Shape, count: u64, is_whole: bool) {
     }
 }
 
+/// `data` is a function so that sets which are built on demand are not built unless one of these rows is selected.
 fn measure_lookups<'a>(
     survey: &mut Survey,
     input: &str,

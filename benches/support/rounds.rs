@@ -74,6 +74,7 @@ impl<'a> Rounds<'a> {
 
     /// Samples all implementations in turn.
     pub fn measure(mut self) -> Times {
+        // Doubles the calls in a sample until it is so long that reading the clock costs next to nothing.
         for variant in &mut self.variants {
             while (variant.time)(variant.calls) < SAMPLE {
                 variant.calls *= 2;

@@ -38,6 +38,7 @@ pub fn run(bench: &'static str, measure: impl Fn(&mut Survey)) {
     };
     for _ in 0..RUNS {
         measure(&mut survey);
+        // The filters select no row of this bench, so there is no table to print.
         if survey.rows.is_empty() {
             return;
         }

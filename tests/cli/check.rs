@@ -32,6 +32,7 @@ fn violated_correct_model_exits_1() {
 
 #[test]
 fn uncaught_variant_exits_1() {
+    // The variant `harmless` of the model `leaky/tank` (see `toy.rs`) violates no property, so it is not caught.
     assert_eq!(toys("check leaky").code, 1);
     assert_eq!(toys("check leaky --no-faults").code, 0);
     assert_eq!(toys("check leaky@harmless leaky/tank@harmless").code, 2);

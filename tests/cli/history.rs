@@ -42,6 +42,7 @@ fn folder(history: &str) -> Folder {
 
 #[test]
 fn flags_select_the_consistency_guarantees() {
+    // Each read is a process and the value that it gets, after process 0 has added 1.
     let stale = reads(&[(0, "0"), (0, "1")]);
     let regressing = reads(&[(1, "1"), (1, "0"), (1, "1")]);
     let lost = reads(&[(1, "0")]);

@@ -107,9 +107,11 @@ fn killed_command_leaves_an_unfinished_report() {
     assert!(report(&folder).errors == 1 && xml(&folder).contains("type=\"unfinished\""));
 }
 
+/// The report must have two cases: the result of the search, and the error that follows it.
 #[test]
 fn late_error_keeps_the_results() {
     let folder = folder();
+    // The folder of the step summary is missing, so the command fails only after its search has passed.
     let mut check = command(&[
         "check",
         "catalog/tables@correct",

@@ -66,6 +66,7 @@ fn on_busy_cores<T>(work: impl FnOnce() -> T) -> T {
 
 fn measure(load: Load) -> Times {
     let queues = for_each_queue!(sample as fn(Load) -> Duration).into_iter();
+    // Tokio's broadcast would give every message to each consumer, so it is comparable only with one consumer.
     let queues = queues.filter(|(name, _)| *name != TOKIO || load.consumers == 1);
     let mut queues = Vec::from_iter(queues.map(|(name, sample)| (name, sample, Vec::new())));
     for _ in 0..ROUNDS {

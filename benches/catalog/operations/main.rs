@@ -35,6 +35,8 @@ fn main() {
         let random = &mut ChaCha8Rng::seed_from_u64(1);
         for (shape, key) in keys::SHAPES {
             for count in [10, 1_000, 100_000] {
+                // The first route starts at the empty key, so `count` routes need `count - 1` starts. The other keys are
+                // looked up.
                 let keys = keys::distinct(key, count - 1 + KEYS, random);
                 let (starts, keys) = keys.split_at(count - 1);
                 let input = format!("{count} routes, {shape}");
@@ -81,6 +83,7 @@ fn by_key(
     let popular =
         Vec::from_iter((0..KEYS).map(|_| Bytes::copy_from_slice(&keys[keys::zipf(KEYS, random)])));
     row("lookup of Zipf keys", Operation::Lookup, routes, &popular);
+    // Without every second route, the table has gaps, in which keys are absent.
     let half = Vec::from_iter(routes.iter().step_by(2).cloned());
     let absent = Vec::from_iter(
         keys.iter()

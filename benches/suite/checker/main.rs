@@ -36,6 +36,7 @@ fn main() {
                 }
             }
         }
+        // A test run of this program measures nothing.
         _ => {}
     }
 }

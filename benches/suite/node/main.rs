@@ -36,6 +36,7 @@ const CRDTS: &str = "crdts 7.3.2 GCounter";
 const VALKEY: &str = "INCR with appendfsync always";
 
 fn main() -> ExitCode {
+    // The bench starts its nodes by running this program again, which then acts as the `concord` command.
     if env::args().nth(1).as_deref() == Some(server::SUBCOMMAND) && !support::is_bench() {
         return concord::cli::main(&[]);
     }

@@ -1,4 +1,7 @@
 //! Hand-written traces that test the result and the select choices of each operation (spec 7).
+//!
+//! `tests/common/notation.rs` explains the notation of steps. A verdict such as `unusable 2 op` gives the line, where the
+//! header is line 1, and the field.
 
 use std::io::Cursor;
 

@@ -1,4 +1,7 @@
 //! Hand-written and recorded traces that test the result of each operation (spec 15).
+//!
+//! `tests/common/notation.rs` explains the notation of steps. A verdict such as `unusable 2 op` gives the line, where the
+//! header is line 1, and the field. `traces/scenario.rs` adds a shorthand for keys and routes.
 
 mod codes;
 mod defects;

@@ -2,6 +2,8 @@
 //!
 //! The model `causal/framed` has only the framed profile, and a replay only the correct strategies. So each test runs
 //! node a of the reference core directly, both with the defect and without it.
+//!
+//! A line is `sender|clock|payload` (spec 3.1), as in `b|b:1|x`. An asserted clock has the entries of a and b.
 
 use std::sync::Arc;
 

@@ -92,7 +92,8 @@ pub(crate) fn crash_images(start: &Sim, end: &Sim) -> Vec<Sim> {
         .collect()
 }
 
-/// Returns the directories that a kill can leave before operation `at` and after each byte that it writes.
+/// Returns the directories that a kill can leave before operation `at`, and within the bytes that it writes. At the small
+/// size, a long write is torn at no more than [`MAX_TEARS`] places.
 fn killed(operations: &[Operation], at: usize) -> Vec<Sim> {
     let content = content_at(operations, at);
     let mut images = vec![content.after(Loss::Process)];

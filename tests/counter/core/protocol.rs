@@ -261,6 +261,8 @@ fn pass_sends_only_the_ranges_that_differ() {
     assert_eq!(unlimited.drain(&mut b), [[2, 0], [0, 2]]);
 }
 
+/// A root digest covers a node's whole table, and the pass compares the tables range by range. Each asserted pair is the
+/// number of ranges and of entries in one message, so `[1, 0]` is the root digest.
 #[test]
 fn equal_root_digests_replace_the_pass() {
     let [mut a, mut b] = ["a", "b"]
@@ -275,6 +277,7 @@ fn equal_root_digests_replace_the_pass() {
     b.table.scans.take();
     assert_eq!(a.reconnect(&mut b), [[1, 0], [0, 0]]);
     assert_eq!([a.table.scans.get(), b.table.scans.get()], [0, 0]);
+    // A peer without a root digest needs the pass on every connection, even when it has all entries.
     let mut old = Node::new("old", |_| ());
     assert_eq!(a.reconnect(&mut old), [[1, 0], [3, 0], [0, 150]]);
     assert_eq!(a.reconnect(&mut old), [[1, 0], [3, 0], [0, 0]]);
@@ -397,6 +400,7 @@ fn changes_before_a_pass_and_dropped_ones_are_not_sent_twice() {
 fn digest_covers_keys_and_a_root_digest_has_no_entries() {
     let mut a = Node::new("a", |_| ()).with_root_digest();
     let mut b = Node::new("a", |_| ());
+    // Both nodes have the same name, so their tables differ only in the middle key.
     a.count([0, 1, 3]);
     b.count([0, 2, 3]);
     let Some(Message::Compare(ranges)) = a.send(&mut b) else {

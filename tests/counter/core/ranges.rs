@@ -66,6 +66,8 @@ fn kept_digests_stay_within_their_memory_and_reuse_it() {
 
 #[test]
 fn message_has_a_bounded_number_and_size_of_coarse_ranges() {
+    // Each of the 300 keys is a coarse range of its own. With large pages, the limit of 256 ranges ends the first message,
+    // and with small pages its size does.
     for (page_bytes, expected) in [(1 << 20, [256, 44]), (1010, [11, 10])] {
         let [mut a, mut b] = pair(|config| {
             config.coarse_len = 1;

@@ -117,6 +117,8 @@ fn large_queue_sends_the_last_version_of_each_key_once() {
     assert!(a.table.entries == b.table.entries);
 }
 
+/// A step ends after a slice of about 2,048 entries, because a node's clients wait for it. So fewer than 3,000 visits show
+/// that it has not read all 10,000 entries.
 #[test]
 fn each_step_of_a_comparison_reads_a_slice_of_the_table() {
     let [mut a, mut b] =

@@ -116,6 +116,7 @@ impl Node {
         let log = Log::default();
         let live = Live::new();
         let Ok(mut process) = Process::open(log.clone(), options, live.clone());
+        // Counting 0 puts the keys into the cache, so that later counts need no lock.
         for key in ["k", "other"] {
             Process::count(&mut process, Direction::Incr, key, 0).expect("it is running");
         }

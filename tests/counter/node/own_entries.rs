@@ -166,6 +166,8 @@ fn returned_entries_keep_the_root_digest_equal_to_that_of_a_peer() {
     let a = start(folder.path(), "a", &[]);
     add(&a, 7);
     send(&a, &snapshot(folder.path())).unwrap();
+    // At first `b` is empty, and needs a pass over the entries of `a`. After its restart, the root digests must be equal,
+    // so it receives neither entries nor range digests.
     for has_pass in [true, false] {
         let b = start(folder.path(), "b", &[("a", a.address())]);
         until(|| match b.counter().status() {

@@ -13,6 +13,8 @@ fn open(from: u64, to: u64) -> Exchange<Small> {
     Exchange::open(1, from, to, 9).unwrap().0
 }
 
+/// An offer's `topmost` is the last id that it covers. `MAX` is refused even inside the range, because the next request
+/// would then start at 0 (D16).
 #[test]
 fn topmost_must_be_in_range_and_below_the_maximum() {
     for (from, to) in [(10, 20), (1, MAX), (MAX, MAX), (0, 3)] {

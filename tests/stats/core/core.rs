@@ -10,6 +10,7 @@ use concord_stats::{Op, Returns, Stat};
 
 #[test]
 fn commit_is_synced_before_it_is_reported() {
+    // Starts node 0 with its replicated store (`true`).
     let mut state = State::<Small>::open(
         0,
         Layout::Documented,
@@ -25,6 +26,7 @@ fn commit_is_synced_before_it_is_reported() {
     };
     state.step(input, &mut outputs);
     let expected = [
+        // The views of tweet 1 become 1.
         Output::Commit(vec![Change::Counter(Stat::Views, 1, 1)]),
         Output::Store(merkle::Output::Sync),
         Output::Committed {

@@ -1,4 +1,7 @@
 //! One trace for each sentence of the specification that could be misread.
+//!
+//! `tests/common/notation.rs` explains the notation of steps. A verdict such as `unusable 2 op` gives the line, where the
+//! header is line 1, and the field.
 
 use common::alterations::assert_each_altered_result_diverges;
 

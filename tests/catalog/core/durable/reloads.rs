@@ -18,6 +18,7 @@ fn reads_of_third_sync(world: &World, mut engine: impl Follower) -> usize {
     // The first sync loads the table. The second finds the engine up to date, and remembers that.
     for _ in 0..3 {
         store.reads.set(0);
+        // A batch size of 0 selects the default.
         Syncing::begin(0)
             .finish(&store, &mut engine, &world.settings)
             .unwrap();
@@ -25,6 +26,8 @@ fn reads_of_third_sync(world: &World, mut engine: impl Follower) -> usize {
     store.reads.get()
 }
 
+/// A sync is idle if the store has not changed since the previous one. The engine then recognizes the table by the store's
+/// summary of it, so the sync reads one key-value pair, the catalog's version, and no route.
 #[test]
 fn idle_sync_reads_only_the_version() {
     for settings in [LEVEL_1, LEVEL_2] {
@@ -33,6 +36,8 @@ fn idle_sync_reads_only_the_version() {
         for filler in 0..40 {
             world.put(vec![filler], "");
         }
+        // Saves two routes that meet at the key `m` into the empty catalog (version 0). `world::routes` explains the
+        // notation.
         world.save(0, "1:[,m)->1 2:[m,~)->1").unwrap();
 
         let plain = Engine::new(settings, EngineOptions::default());

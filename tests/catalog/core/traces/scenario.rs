@@ -69,6 +69,8 @@ fn expanded(steps: &str, level: u8) -> String {
     expanded + rest
 }
 
+/// Returns the JSON value of one shorthand. `kind` is its opening character, and `sign` is the text after it, without the
+/// closing character.
 fn meaning(kind: &str, sign: &str, level: u8) -> Value {
     match kind {
         "'" => json!(hex(key(sign))),

@@ -51,7 +51,8 @@ fn message_errors_follow_the_check_order() {
     assert_eq!(code(parse_op(b"")), "not_enough_pipes");
 }
 
-/// `///4` is base64 of bytes that are not UTF-8.
+/// Each row has operation words, the payload after the word (spec 3.3), and the error that must be reported. `TQ==` is
+/// valid base64, `!` and the unpadded `TQ` are not, and `///4` is base64 of bytes that are not UTF-8.
 #[test]
 fn operation_errors_follow_the_check_order() {
     let table = [

@@ -1,4 +1,7 @@
 //! Tests the limits of a trace's header and arguments (spec 11.1). The sample's tests cover missing and mistyped fields.
+//!
+//! `tests/common/notation.rs` explains the notation of steps. A verdict such as `unusable 2 op` gives the line, where the
+//! header is line 1, and the field.
 
 use common::notation;
 use serde_json::json;

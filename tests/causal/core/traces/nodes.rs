@@ -1,4 +1,7 @@
 //! Tests the trace operations on nodes (spec 11.3).
+//!
+//! `tests/common/notation.rs` explains the notation of steps. A line of the text profile is `sender|clock|payload` (spec
+//! 3.1).
 
 use concord_causal::framed::{Append, Create, Msg, frame};
 use concord_causal::replay::Holdings;
@@ -296,6 +299,7 @@ fn text_profile_set_operations_conform() {
     );
 }
 
+/// Returns a message of node a with this clock, which creates mailbox M of user u with `tag`.
 pub(super) fn create(clock: &[(&str, u32)], tag: &str) -> Msg {
     Msg {
         replica: "a".into(),

@@ -1,4 +1,7 @@
 //! Tests the payload and the effect of each local operation, and the order of its checks (spec 7.2, 7.3).
+//!
+//! `tests/common/notation.rs` explains the notation of steps. Text payloads (spec 3.3) have names, values and contents in
+//! base64: `TQ==` is M, `RQ==` is E, `eA==` is x, and `eQ==` is y.
 
 use concord_causal::framed::{Delete, Msg, frame};
 use serde_json::json;

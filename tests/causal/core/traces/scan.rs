@@ -61,6 +61,8 @@ impl Receiver {
             } else {
                 purged += 1;
             }
+            // The text profile restarts at the oldest entry after each removal, whereas the framed profile goes on with the
+            // next.
             position = if profile == "text" { 0 } else { found };
         }
         let clock = json!({"a": self.clock[0], "b": self.clock[1], "c": 0});

@@ -113,6 +113,7 @@ fn requests_fail_until_every_peer_was_asked() {
     let without_c = [("b", &*b), ("c", NOWHERE)];
     write_and_damage(&home, start(&home, "a", &without_c, &[]).0);
     let mut repairing = None;
+    // The second round kills `a` during its repair, which must go on after the restart because `c` is still unreachable.
     for _ in 0..2 {
         repairing.take().map(|(a, _)| Node::kill(a));
         let (a, _) = repairing.insert(start(&home, "a", &without_c, &[]));

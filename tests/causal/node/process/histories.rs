@@ -147,6 +147,7 @@ fn client_histories_are_causally_consistent() {
         NAMES.len() * USERS.len()
     );
 
+    // As a control, the check must reject the history once a read returns an element that nobody added.
     let last_read = records.last_mut().unwrap();
     last_read["output"]
         .as_array_mut()

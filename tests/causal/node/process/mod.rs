@@ -157,6 +157,8 @@ fn a_rolling_upgrade_under_load_converges() {
         nodes.remove(at).kill();
         nodes.insert(at, start_at(&home, &addresses, name));
         write(&mut nodes, &format!("after {name}"));
+        // In each `write`, a node sends 15 messages (10 creates and 5 deletes), and the three nodes leave 15 mailboxes. So
+        // each upgrade adds 30 to both numbers.
         let count = 30 * (at + 1);
         for node in &mut nodes {
             for peer in NAMES {

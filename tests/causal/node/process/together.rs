@@ -39,6 +39,7 @@ fn only_the_joint_replay_finds_an_answer_before_its_question() {
 
     let trace = fs::read_to_string(&traces[0]).expect("the node made it");
     let mut lines: Vec<&str> = trace.lines().collect();
+    // The read of the user `nobody` marks the place in the trace of `a` just before its question.
     let look = lines.iter().position(|line| line.contains("nobody"));
     let look = look.expect("a looked");
     let find = |text: &str| {

@@ -55,6 +55,8 @@ fn dead_end() -> Link {
     Link::default()
 }
 
+/// Gives `a` a backlog of `mails` mails, which have [`MISSING_BYTES`] in total, and waits until `b` has it. `b` connects
+/// through `to_a`, and `a` through `to_b`.
 fn catch_up(mut bench: Bench, mails: usize, to_a: &Link, to_b: &Link) {
     let a = start_with_mails(config(&mut bench, "a", to_b.address()), mails);
     let b = start(config(&mut bench, "b", to_a.address()));
@@ -94,6 +96,7 @@ fn message_that_takes_longer_than_the_timeout_arrives_over_a_slow_link() {
     let to_a = dead_end();
     let a = start_with_mails(config(&mut bench, "a", to_b.address()), 1);
     let b = start(config(&mut bench, "b", to_a.address()));
+    // The first message creates the mailbox, and the second is the mail.
     wait_until("ack of b", || a.acked("b") == 2);
     a.shutdown();
     b.shutdown();
@@ -109,10 +112,12 @@ fn repair_fetches_a_snapshot_over_breaking_connections() {
     let to_b = dead_end();
     let a = start_with_mails(config(&mut bench, "a", to_b.address()), 4);
     let b = start(config(&mut bench, "b", to_a.address()));
+    // One message creates the mailbox, and four are mails.
     wait_until("ack of b", || a.acked("b") == 5);
     b.shutdown();
     let checkpoint = bench.path("b.files/checkpoint");
     let mut bytes = std::fs::read(&checkpoint).expect("a checkpoint");
+    // One flipped bit damages the checkpoint, so that `b` must repair its store from `a`.
     bytes[MISSING_BYTES / 2] ^= 1;
     std::fs::write(checkpoint, bytes).expect("it is writable");
 
