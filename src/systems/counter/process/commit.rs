@@ -1,6 +1,6 @@
 //! The second half of an increment: all staged counts enter the log in one record.
 
-use super::{Append, Applied, Counted, Process, Result, Store, SyncPolicy};
+use super::{Append, Counted, Process, Result, Store, SyncPolicy};
 use crate::transfer::Record;
 
 /// How far a commit takes its counts.
@@ -91,11 +91,8 @@ impl<S: Store> Process<S> {
 
     /// Shrinks the cache and the log again after a commit of `staged_bytes`.
     fn free_space(&mut self, staged_bytes: usize) -> Result<(), S> {
-        // Staged counters cannot be evicted, so the cache may have outgrown its capacity. The record is already in the
-        // log, so a failure must not say that nothing was applied. Both calls report a failure of the store as
-        // `Applied::Unknown` themselves, so restating the eviction's error is only a safeguard.
-        self.evict_if_full()
-            .map_err(|error| error.applied(Applied::Unknown))?;
+        // Staged counters cannot be evicted, so the cache may have outgrown its capacity.
+        self.evict_if_full()?;
         self.advance_checkpoint(staged_bytes)
     }
 }

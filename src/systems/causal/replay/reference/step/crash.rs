@@ -86,7 +86,7 @@ impl State {
                         self.change(Change::Delivered(Arc::clone(&entry.message)), outputs);
                         self.pending.delivered(sender, seq);
                     }
-                    // The scan has taken the entry out of the index, but its record is still in the receive log.
+                    // The scan has taken the entry from the pending ones, but its record is still in the receive log.
                     return self.pending.insert(id, entry);
                 }
             }
