@@ -131,15 +131,15 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H14",
-        "Allowed behavior, shown by `id_changes_hands` in catalog/bootstraps.",
+        "Allowed behavior, shown by `id_changes_hands` in catalog/histories.",
     ),
     kept(
         "H15",
-        "Allowed behavior, shown by the test `split_of_an_overlapping_table_commits_but_reports_failure`.",
+        "Allowed behavior, shown by `durable_split_fails` in catalog/permissive.",
     ),
     kept(
         "H16",
-        "Allowed behavior, shown by the cycle that violates `watcher_converges` in catalog/tables@permissive_admission.",
+        "Allowed behavior, shown by `sync_fails_again` in catalog/permissive.",
     ),
     kept(
         "H17",

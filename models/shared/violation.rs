@@ -139,7 +139,7 @@ pub fn find<M: Checkable>(
 }
 
 /// Returns the first description that each step of a path gives for `property`, if it gives one.
-fn of_steps<M: Checkable>(
+pub fn of_steps<M: Checkable>(
     property: &str,
     model: &M,
     states: &[M::State],

@@ -157,6 +157,11 @@ fn seeded_bugs_break_no_assumption() {
 #[ignore = "long"]
 fn faults_that_a_statement_allows_do_not_violate_it() {
     for (name, bounds, property) in [
+        (
+            "catalog/histories",
+            &[("crashes", 1)][..],
+            "saves_linearizable",
+        ),
         ("causal/lost_disks", &[("deaths", 1)], "eventual_delivery"),
         ("causal/relay", &[("data_losses", 1)], "eventual_delivery"),
         (

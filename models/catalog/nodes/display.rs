@@ -5,14 +5,17 @@ use concord_catalog::machine::StateLayout as _;
 use concord_catalog::store::{KeyRange, Memory, Pair};
 use concord_catalog::{Settings, Store as _, Task, codec, keys};
 use concord_checker::cluster::letter;
-use concord_search::readable;
+use concord_search::readable::{self, counted};
 use serde_json::Value;
 
 use super::driver_bug::PendingWrite;
-use super::history::{Records, get};
+use super::history::{get, raw};
 use super::{BOOTSTRAP, CLIENTS, Cluster, Nodes, SYNC};
 use crate::display::{self, route, table};
 use crate::steps::{STORE, next_step};
+
+/// The maximum number of deltas that a counterexample lists. Longer logs are shown as a count.
+const MAX_DELTAS: usize = 8;
 
 pub(super) fn cluster(model: &Nodes, state: &Cluster) -> Value {
     let settings = state.core.settings();
@@ -62,7 +65,7 @@ pub(super) fn views(model: &Nodes, state: &Cluster) -> Vec<(String, String)> {
         Some((letter(node).to_string(), display::view(engine)))
     });
     let store = state.core.store();
-    let records = Records::newest(store, state.core.settings());
+    let records = raw(store);
     let view = format!(
         "version {} {}, timestamp {}",
         records.version,
@@ -108,15 +111,17 @@ fn store(store: &Memory, settings: &Settings) -> Value {
             keys::delta_version(&pair.key).unwrap_or(0)
         ),
     };
-    // The scan has no limit, and reads at the greatest timestamp to see the newest values.
-    let deltas = store.scan_at(log, usize::MAX, u64::MAX).unwrap_or_default();
+    let deltas = match store.scan_at(log, usize::MAX, u64::MAX).unwrap_or_default() {
+        all if all.len() > MAX_DELTAS => counted(all.len(), "delta").into(),
+        all => all.iter().map(delta).collect(),
+    };
     let floor = get(store, keys::DELTA_FLOOR).and_then(|it| codec::decode_delta_floor(&it).ok());
-    let records = Records::newest(store, settings);
+    let records = raw(store);
     readable::parts([
         ("version", records.version.into()),
         ("next_id", records.next_id.into()),
         ("routes", records.routes.iter().map(route).collect()),
-        ("deltas", deltas.iter().map(delta).collect()),
+        ("deltas", deltas),
         ("delta_floor", floor.into()),
         ("last_commit_ts", store.last_commit_ts().ok().into()),
     ])

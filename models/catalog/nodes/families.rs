@@ -1,6 +1,6 @@
 //! The models of nodes on one store: their nodes, workloads and properties.
 
-use concord_catalog::{Level, Settings};
+use concord_catalog::{Admission, Level, Settings};
 use concord_checker::Check;
 use concord_checker::registry::{Budget, Precompiled};
 use concord_model_harness::view::Observable;
@@ -23,6 +23,12 @@ pub fn models() -> Vec<(&'static str, Precompiled<impl Checkable>)> {
         (summary, Precompiled::new(name, check, variants))
     };
     vec![
+        model(
+            "catalog/clean_up",
+            "Checks the current core: a save deletes only a limited number of old deltas.",
+            clean_up,
+            Vec::new(),
+        ),
         model(
             "catalog/tables",
             "Checks the current core: saves with overlapping routes or retired ids are refused.",
@@ -60,9 +66,21 @@ pub fn models() -> Vec<(&'static str, Precompiled<impl Checkable>)> {
             variants::saves(),
         ),
         model(
+            "catalog/histories",
+            "Checks the current core: concurrent saves and snapshots are linearizable.",
+            histories,
+            variants::histories(),
+        ),
+        model(
             "catalog/bootstraps",
             "Checks the current core: nodes that start on an empty store agree on its first table.",
             bootstraps,
+            Vec::new(),
+        ),
+        model(
+            "catalog/permissive",
+            "Checks the current core: the guarantees that remain if saves may overlap routes, as upstream's do.",
+            permissive,
             Vec::new(),
         ),
     ]
@@ -129,6 +147,7 @@ fn nodes(count: usize, level: Level, claimed: &'static [&'static str]) -> Nodes 
         registrations: 0,
         rebootstraps: false,
         seeded: true,
+        linear: false,
         fair: true,
         claimed,
     }
@@ -166,6 +185,31 @@ fn saves(budget: Budget) -> Nodes {
     model
 }
 
+const HISTORIES: &[&str] = &[
+    "saves_linearizable",
+    "lost_against_another",
+    "reading_while_another_commits",
+    "write_within_a_save",
+    "id_changes_hands",
+];
+
+fn histories(budget: Budget) -> Nodes {
+    let mut model = nodes(2, Level::One, HISTORIES);
+    model.watchers = vec![false; 2];
+    model.linear = true;
+    model.writes = vec![Write::User];
+    model.clients = vec![
+        client(0, &[Edit::Move("a", 2)]),
+        client(1, &[Edit::Move("a", 3)]),
+        client(0, &[Edit::Read]),
+    ];
+    if budget == Budget::Full {
+        model.clients[2] = client(0, &[Edit::Read, Edit::Read]);
+        model.clients[1] = client(1, &[Edit::Move("a", 3), Edit::Move("a", 4)]);
+    }
+    model
+}
+
 /// These include the properties of strict admission, so that the variant with permissive admission has them too.
 const TABLES: &[&str] = &[
     "ids_never_reused",
@@ -192,13 +236,33 @@ fn tables(budget: Budget) -> Nodes {
     model
 }
 
+const PERMISSIVE: &[&str] = &[
+    "lost_against_another",
+    "write_within_a_save",
+    "routes_left",
+    "durable_split_fails",
+    "sync_fails_again",
+];
+
+/// Returns the model `catalog/permissive`, whose nodes use upstream's permissive admission.
+fn permissive(budget: Budget) -> Nodes {
+    let mut model = tables(budget);
+    model.settings.admission = Admission::Permissive;
+    model.clients = vec![
+        client(0, &[Edit::Split("b"), Edit::Merge]),
+        client(1, &[Edit::Overlap]),
+    ];
+    model.writes = vec![Write::User];
+    model.claimed = PERMISSIVE;
+    model
+}
+
 const BOOTSTRAPS: &[&str] = &[
     "slower_bootstrap_adopts",
     "crash_within_a_save",
     "lost_against_another",
     "seed_has_routes",
     "empty_node_waits",
-    "id_changes_hands",
 ];
 
 /// Returns the model `catalog/bootstraps`: nodes start on an empty store, one of them without a default route.
@@ -279,10 +343,20 @@ fn foreign_deltas(budget: Budget) -> Nodes {
         client(0, &[Edit::Fence("a")]),
         client(0, &[Edit::Split("b")]),
     ];
-    model.writes = vec![Write::Version];
+    model.writes = vec![Write::Version(1)];
     model.registrations = 1;
     if budget == Budget::Full {
         model.crashes = 1;
     }
+    model
+}
+
+const CLEAN_UP: &[&str] = &["log_behind_its_window", "reset_to_a_snapshot"];
+
+/// Returns the model `catalog/clean_up`, in which the version jumps past the delta log's retention window.
+fn clean_up(_: Budget) -> Nodes {
+    let mut model = nodes(1, Level::Two, CLEAN_UP);
+    model.clients = vec![client(0, &[Edit::Move("a", 2)])];
+    model.writes = vec![Write::Version(2200)];
     model
 }

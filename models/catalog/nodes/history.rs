@@ -5,12 +5,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use concord_catalog::delta::Change;
 use concord_catalog::machine::StateLayout as _;
-use concord_catalog::store::Memory;
-use concord_catalog::{Engine, Level, Route, Settings, Store as _, codec, durable, keys};
+use concord_catalog::store::{KeyRange, Memory};
+use concord_catalog::{Engine, Level, Route, Store as _, codec, keys};
+use concord_checker::cluster::letter;
 use concord_checker::processes::{Part, Parts};
-use concord_model_harness::violation::{braced, joined};
+use concord_model_harness::violation::{braced, describe, joined};
 use serde::Serialize;
+use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 
+use super::oracle::{Op, Raw, Ret, Sequential};
 use super::state::State;
 use crate::display;
 use crate::oracle::{is_disjoint, owner_in};
@@ -86,6 +89,9 @@ macro_rules! wrong {
 }
 pub(super) use wrong;
 
+/// The name of the linearizability property, whose cause lists the clients' calls and results.
+pub(super) const LINEARIZABLE: &str = "saves_linearizable";
+
 /// A situation that a `sometimes` property looks for.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Met {
@@ -109,6 +115,10 @@ pub(super) enum Met {
     WentBack,
     /// A bootstrap ended without a catalog.
     LeftUnwritten,
+    /// A split that is durable was reported as failed (H15).
+    SplitFailed,
+    /// Two syncs of one node in a row failed in the same way (H16).
+    SyncFails,
 }
 
 /// The history variables. Sets are bit masks.
@@ -122,31 +132,27 @@ pub(super) struct History {
     /// The route ids that were ever stored.
     ids: Part<u64>,
     /// The catalog's records after the newest commit.
-    pub(super) last: Part<Arc<Records>>,
+    pub(super) last: Part<Arc<Raw>>,
     last_ts: Part<u64>,
+    /// The version of each node's engine, or 0 if the node is down.
+    engines: Part<Arc<Vec<u64>>>,
+    tester: Part<Option<Arc<Tester>>>,
 }
 
-/// The contents of the catalog's records.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-pub(super) struct Records {
-    /// The catalog's version, or 0 if there is no version record.
-    pub(super) version: u64,
-    pub(super) next_id: Option<u64>,
-    /// The routes, or none if a record cannot be decoded.
-    pub(super) routes: Vec<Route>,
+/// The calls and results of the clients.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[serde(transparent)]
+struct Tester {
+    calls: LinearizabilityTester<u16, Sequential>,
+    /// One entry for each crash of a client's node. The client goes on as a new thread, and its call stays open.
+    #[serde(skip)]
+    interrupted: Vec<u8>,
 }
 
-impl Records {
-    /// Reads the newest value of each record, whatever the store's last commit timestamp is.
-    ///
-    /// It trusts the core's decoders, because `catalog/sequences` compares them with a reference.
-    pub(super) fn newest(store: &Memory, settings: &Settings) -> Self {
-        let next_id = get(store, keys::NEXT_ROUTE_ID);
-        Self {
-            version: durable::version_at(store, u64::MAX).unwrap_or(0),
-            next_id: next_id.and_then(|raw| codec::decode_next_route_id(&raw).ok()),
-            routes: durable::routes_at(store, u64::MAX, settings).unwrap_or_default(),
-        }
+impl Tester {
+    fn thread(&self, client: u8) -> u16 {
+        let crashes = self.interrupted.iter().filter(|it| **it == client).count();
+        u16::from_le_bytes([client, crashes as u8])
     }
 }
 
@@ -161,10 +167,30 @@ pub(super) struct Intent<'a> {
 }
 
 impl History {
+    pub(super) fn new(nodes: usize) -> Self {
+        Self {
+            engines: Part::new(Arc::new(vec![0; nodes])),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn parts(&mut self, parts: &mut Parts<'_>) {
         parts.add(&mut self.wrong).add(&mut self.met);
         parts.add(&mut self.tables).add(&mut self.ids);
         parts.add(&mut self.last).add(&mut self.last_ts);
+        parts.add(&mut self.engines).add(&mut self.tester);
+    }
+
+    /// Starts recording calls and results for the linearizability tester.
+    pub(super) fn record(&mut self) {
+        let now = Sequential {
+            version: self.last.version,
+            routes: self.last.routes.clone(),
+        };
+        *self.tester = Some(Arc::new(Tester {
+            calls: LinearizabilityTester::new(now),
+            interrupted: Vec::new(),
+        }));
     }
 
     /// Clears the [`Met`] flags of the last step, because keeping them would multiply the states.
@@ -195,18 +221,16 @@ impl History {
     /// Checks the change that a node's step made to the store. `intent` is `None` for a bootstrap, which expects an
     /// empty catalog.
     pub(super) fn wrote(&mut self, last: &State, next: &State, intent: Option<&Intent<'_>>) {
-        // States share their store until a step writes to it.
         if std::ptr::eq(last.store(), next.store()) {
             return;
         }
         let store = next.store();
-        // Every commit of the catalog writes the version record, so an unchanged timestamp there means no commit.
         let ts = store.latest_commit_ts(keys::VERSION).unwrap_or(None);
         if ts == last.store().latest_commit_ts(keys::VERSION).unwrap_or(None) {
             return;
         }
         let before = Arc::clone(&self.last);
-        let after = Records::newest(store, next.settings());
+        let after = raw(store);
         let ts = ts.unwrap_or(0);
         wrong!(
             self,
@@ -259,7 +283,7 @@ impl History {
                 );
             }
         }
-        self.note_ids(&before, &after);
+        self.note_ids(&before, &after, old, new);
         wrong!(
             self,
             Overlap,
@@ -278,10 +302,7 @@ impl History {
         *self.last = Arc::new(after);
     }
 
-    /// Checks that a commit reuses no route id, and leaves the next id above every id that was ever stored.
-    fn note_ids(&mut self, before: &Records, after: &Records) {
-        let (old, new) = (&before.routes, &after.routes);
-        // A set of ids is a mask with one bit for each id, so ids from 64 on are not tracked.
+    fn note_ids(&mut self, before: &Raw, after: &Raw, old: &[Route], new: &[Route]) {
         let bit = |route: &Route| 1u64.checked_shl(route.id as u32).unwrap_or(0);
         let came = new
             .iter()
@@ -301,7 +322,6 @@ impl History {
             display::table(new)
         );
         *self.ids |= came;
-        // This is one more than the largest id that was ever stored, or 0 if there was none.
         let largest = 64 - u64::from(self.ids.leading_zeros());
         let counter = after.next_id.unwrap_or(0);
         let fell = counter < before.next_id.unwrap_or(0);
@@ -315,10 +335,8 @@ impl History {
         );
     }
 
-    /// Checks that the delta log has no gap after a commit, and that its newest delta turns `old` into `new`.
-    fn note_deltas(&mut self, next: &State, old: &[Route], after: &Records, new: &[Route]) {
+    fn note_deltas(&mut self, next: &State, old: &[Route], after: &Raw, new: &[Route]) {
         let store = next.store();
-        // The floor is the oldest version in the log. Versions start at 1, so 0 stands for a missing or unreadable floor.
         let floor = get(store, keys::DELTA_FLOOR);
         let floor = floor
             .and_then(|raw| codec::decode_delta_floor(&raw).ok())
@@ -341,7 +359,6 @@ impl History {
             after.version,
             joined(versions().filter(|version| is_missing(*version)), ", ")
         );
-        // A missing delta is a gap, which the checks above cover.
         let Some(record) = get(store, &keys::delta(after.version)) else {
             return;
         };
@@ -392,18 +409,74 @@ impl History {
         self.tables.get(at).map(|table| table.as_slice())
     }
 
+    /// Records the new version of a node's engine and checks that it did not decrease. `None` means that the node
+    /// crashed.
+    pub(super) fn engine(&mut self, node: u8, version: Option<u64>) {
+        let engines = Arc::make_mut(&mut self.engines);
+        let was = std::mem::replace(&mut engines[usize::from(node)], version.unwrap_or(0));
+        wrong!(
+            self,
+            EngineVersion,
+            version.is_some_and(|is| is < was),
+            "{} should stay at version {was} or later, but falls to version {}",
+            letter(node),
+            version.unwrap_or(0)
+        );
+    }
+
     /// Records a write from outside the catalog, whose timestamp counts as committed.
     pub(super) fn foreign(&mut self, next: &State) {
         let ts = next.store().last_commit_ts().unwrap_or(0);
         *self.last_ts = ts.max(*self.last_ts);
-        *self.last = Arc::new(Records::newest(next.store(), next.settings()));
+        *self.last = Arc::new(raw(next.store()));
     }
 
     /// Forgets the commits that a rollback of the store undid.
     pub(super) fn rolled_back(&mut self, next: &State) {
-        *self.last = Arc::new(Records::newest(next.store(), next.settings()));
+        *self.last = Arc::new(raw(next.store()));
         Arc::make_mut(&mut self.tables).truncate(self.last.version as usize);
         *self.last_ts = next.store().last_commit_ts().unwrap_or(0);
+    }
+
+    pub(super) fn invoked(&mut self, client: u8, op: Op) {
+        if let Some(tester) = &mut *self.tester {
+            if let Op::Save { expected, .. } = &op {
+                describe(Some(LINEARIZABLE), &|| {
+                    format!("client {client} begins a save on version {expected}")
+                });
+            }
+            let thread = tester.thread(client);
+            // An error makes the history inconsistent.
+            let _ = Arc::make_mut(tester).calls.on_invoke(thread, op);
+        }
+    }
+
+    /// Records that the client's node crashed, so that the outcome of its open call is unknown.
+    pub(super) fn interrupted(&mut self, client: u8) {
+        if let Some(tester) = &mut *self.tester {
+            Arc::make_mut(tester).interrupted.push(client);
+        }
+    }
+
+    pub(super) fn returned(&mut self, client: u8, ret: Ret) {
+        if let Some(tester) = &mut *self.tester {
+            describe(Some(LINEARIZABLE), &|| match &ret {
+                Ret::Saved(version) => format!("client {client} saves version {version}"),
+                Ret::Refused => format!("client {client} is refused"),
+                Ret::Snapshot(version, routes) => format!(
+                    "client {client} reads version {version} {}",
+                    display::table(routes)
+                ),
+            });
+            let thread = tester.thread(client);
+            let _ = Arc::make_mut(tester).calls.on_return(thread, ret);
+        }
+    }
+
+    pub(super) fn is_linearizable(&self) -> bool {
+        self.tester
+            .as_ref()
+            .is_none_or(|tester| tester.calls.is_consistent())
     }
 }
 
@@ -419,6 +492,18 @@ pub(super) fn mirrors(engine: &Engine, table: &[Route]) -> bool {
         let ours = engine.lookup(key).map(|route| (route.group, route.state));
         ours == owner_in(table, key)
     })
+}
+
+/// Returns the newest records of the catalog.
+pub(super) fn raw(store: &Memory) -> Raw {
+    let range = KeyRange::new(keys::ROUTE_PREFIX, Some(b"!dist|route}"));
+    let pairs = store
+        .scan_at(range, usize::MAX, u64::MAX)
+        .unwrap_or_default();
+    let pairs = pairs.iter().map(|pair| (&*pair.key, &*pair.value));
+    let version = get(store, keys::VERSION);
+    let next_id = get(store, keys::NEXT_ROUTE_ID);
+    Raw::read(version.as_deref(), next_id.as_deref(), pairs)
 }
 
 /// Returns the newest value of a key, whatever the store's last commit timestamp is.

@@ -8,6 +8,7 @@ mod display;
 mod driver_bug;
 mod families;
 mod history;
+mod oracle;
 mod properties;
 mod state;
 mod text;
@@ -30,6 +31,7 @@ use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Lane, Mark, M
 use driver_bug::{DriverBug, PendingWrite};
 pub use families::{models, observed};
 use history::{History, Intent, Met, wrong};
+use oracle::{Op, Ret};
 use serde::{Deserialize, Serialize};
 use state::State;
 use stateright::{Model, Property as Peer};
@@ -60,6 +62,8 @@ pub struct Nodes {
     rebootstraps: bool,
     /// Whether all nodes have bootstrapped in the initial state.
     seeded: bool,
+    /// Whether calls and results are recorded for the linearizability check.
+    linear: bool,
     fair: bool,
     /// The names of the witnesses for which the workload was chosen, and of the properties that do not follow from it.
     claimed: &'static [&'static str],
@@ -259,6 +263,7 @@ impl Nodes {
     fn ask(&self, last: &Cluster, next: &mut Cluster, client: u8, call: Call) -> Option<()> {
         let node = self.clients[usize::from(client)].node;
         self.has_booted(last, node).then_some(())?;
+        next.history.invoked(client, operation(&call));
         self.begin(last, next, node, CLIENTS + client, call)
     }
 
@@ -278,7 +283,6 @@ impl Nodes {
         Some(())
     }
 
-    /// Crashes a node. Returns `None` if it is not running, or if the budget of crashes is used up.
     fn crash(&self, next: &mut Cluster, node: u8) -> Option<()> {
         let tasks = &next.core.node(node)?.tasks;
         let is_within = tasks.values().any(is_prepared);
@@ -286,12 +290,13 @@ impl Nodes {
         next.history.note_met(Met::CrashWithin, is_within);
         feed(next, Input::Crash { node });
         story::event(MarkKind::Crash, &letter(node));
+        next.history.engine(node, None);
         *next.failing &= !(1 << node);
-        for (spec, client) in self.clients.iter().zip(&mut next.clients) {
+        for (index, (spec, client)) in (0..).zip(self.clients.iter().zip(&mut next.clients)) {
             // The node's clients abandon their calls.
             if spec.node == node && usize::from(client.at) < spec.edits.len() {
+                next.history.interrupted(index);
                 client.pending = None;
-                // An edit that has read its snapshot may have committed, and is not repeated. Any other starts again.
                 if client.seen.take().is_some() {
                     client.at += 1;
                 }
@@ -315,41 +320,31 @@ impl Nodes {
         self.advance(last, next, node, task)
     }
 
-    /// Takes the next step of a task, and checks its effects on the engine and the store, and its result if it ends.
     fn advance(&self, last: &Cluster, next: &mut Cluster, node: u8, task: u8) -> Option<()> {
         let before = next.core.node(node)?.tasks.get(&task)?.clone();
-        let old_version = next.core.node(node)?.engine.version();
+        let engine = next.core.node(node)?.engine.version();
         let output = match self.bug {
             Some(bug) => bug.advance(next, node, task, &before),
             None => feed(next, Input::Advance { node, task }),
         };
-
-        let new_version = next.core.node(node)?.engine.version();
-        let went_back = new_version < old_version;
-        wrong!(
-            next.history,
-            EngineVersion,
-            went_back,
-            "{} should stay at version {old_version} or later, but falls to version {new_version}",
-            letter(node)
-        );
-        next.history.note_met(Met::WentBack, went_back);
-
-        // A client's commit is checked against the snapshot that it read. A bootstrap and a sync have no client.
+        let version = next.core.node(node)?.engine.version();
+        if version != engine {
+            next.history.engine(node, Some(version));
+            next.history.note_met(Met::WentBack, version < engine);
+        }
         let client = task.checked_sub(CLIENTS);
-        let seen = client.and_then(|client| last.clients[usize::from(client)].seen.as_ref());
-        let intent = seen.map(|seen| Intent {
+        let seen = client.and_then(|client| last.clients[usize::from(client)].seen.clone());
+        let intent = seen.as_ref().map(|seen| Intent {
             expected: seen.version,
             base: &seen.routes,
             splits: matches!(before, Task::Splitting(_)),
         });
-        next.history.wrote(&last.core, &next.core, intent.as_ref());
-
+        let mut history = std::mem::take(&mut next.history);
+        history.wrote(&last.core, &next.core, intent.as_ref());
         let result = match output {
             Some(Output::Done { result, .. }) => Some(result),
             _ => None,
         };
-        // Only a counterexample's steps are described.
         if story::is_told() {
             let after = next.core.node(node)?.tasks.get(&task);
             match client.and_then(|client| next.clients[usize::from(client)].pending) {
@@ -359,50 +354,63 @@ impl Nodes {
         }
         if let Some(result) = result {
             match client {
-                Some(client) => self.called(next, client, old_version, result),
-                None if task == BOOTSTRAP => booted(next, node, result),
-                None => synced(next, node, &before, old_version, result),
+                Some(client) => self.called(next, &mut history, client, (&before, engine), result),
+                None if task == BOOTSTRAP => booted(next, &mut history, node, result),
+                None => synced(next, &mut history, node, (&before, engine), result),
             }
         }
+        next.history = history;
         Some(())
     }
 
-    /// Records the result of a client's call. `engine_version` is that of its node before the call's last step.
+    /// Records the result of a client's call.
     fn called(
         &self,
         next: &mut Cluster,
+        history: &mut History,
         client: u8,
-        engine_version: u64,
+        (before, engine): (&Task, u64),
         result: Result<Returned, Error>,
     ) {
         let edit = self.edit(next, client);
         let progress = &mut *next.clients[usize::from(client)];
-        let history = &mut next.history;
         if let Ok(Returned::Snapshot(snapshot)) = result {
             history.read(snapshot.version, &snapshot.routes);
-            progress.seen = Some(Arc::new(snapshot));
+            history.returned(
+                client,
+                Ret::Snapshot(snapshot.version, snapshot.routes.clone()),
+            );
+            match edit {
+                Some(Edit::Read) | None => progress.at += 1,
+                Some(_) => progress.seen = Some(Arc::new(snapshot)),
+            }
             return;
         }
-
-        // Any other result ends the edit, because a client never retries.
         let seen = progress.seen.take();
         progress.at += 1;
         match &result {
-            Ok(Returned::Split(split)) => {
-                history.note_met(Met::NewerEngine, engine_version > split.version);
-                history.note_met(Met::FencedSplit, split.left.state != RouteState::Active);
+            Ok(returned) => {
+                if let Returned::Saved(saved) = returned {
+                    history.returned(client, Ret::Saved(saved.version));
+                }
+                if let Returned::Split(split) = returned {
+                    history.note_met(Met::NewerEngine, engine > split.version);
+                    history.note_met(Met::FencedSplit, split.left.state != RouteState::Active);
+                }
             }
-            Ok(_) => {}
             // A revived route can start at the split key.
-            Err(Error::SplitKeyAtBoundary { .. }) if splits_at_boundary(edit, seen.as_deref()) => {}
-            Err(error) => self.failed(history, error, seen.as_deref()),
+            Err(Error::SplitKeyAtBoundary { .. }) if splits_at_boundary(edit, seen.as_deref()) => {
+                history.returned(client, Ret::Refused);
+            }
+            Err(error) => {
+                history.returned(client, Ret::Refused);
+                self.failed(history, before, error, seen.as_deref());
+            }
         }
     }
 
-    /// Checks that a client's call has failed for a valid reason. `seen` is the snapshot on which its edit is based.
-    fn failed(&self, history: &mut History, error: &Error, seen: Option<&Snapshot>) {
+    fn failed(&self, history: &mut History, before: &Task, error: &Error, seen: Option<&Snapshot>) {
         match error {
-            // Only a split gets this error, when its engine refuses the table that the store has already committed.
             Error::SnapshotVersionStale { .. } => wrong!(
                 history,
                 DurableSplit,
@@ -410,6 +418,7 @@ impl Nodes {
                 "the store has committed the split and is at version {}, so the call should succeed, but it fails: {error}",
                 history.last.version
             ),
+            _ if matches!(before, Task::Adopting(..)) => history.note_met(Met::SplitFailed, true),
             Error::VersionMismatch { .. } | Error::CatalogConflict { .. } => {
                 let alone = seen.is_some_and(|seen| seen.version == history.last.version);
                 wrong!(
@@ -443,6 +452,16 @@ fn stage_of(task: &Task) -> Stage {
     }
 }
 
+fn operation(call: &Call) -> Op {
+    match call {
+        Call::Save { expected, routes } => Op::Save {
+            expected: *expected,
+            routes: routes.clone(),
+        },
+        _ => Op::Snapshot,
+    }
+}
+
 /// Returns whether an edit splits the table that its client has read at the start of a route.
 fn splits_at_boundary(edit: Option<Edit>, seen: Option<&Snapshot>) -> bool {
     let (Some(Edit::Split(key)), Some(seen)) = (edit, seen) else {
@@ -471,9 +490,7 @@ fn unreadable(history: &mut History, error: &Error) {
     );
 }
 
-/// Checks that a bootstrap has returned a committed table, which is not older than the version at its beginning.
-fn booted(next: &mut Cluster, node: u8, result: Result<Returned, Error>) {
-    let history = &mut next.history;
+fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Returned, Error>) {
     let began = next.booting[usize::from(node)];
     match result {
         Ok(Returned::Bootstrapped(Snapshot {
@@ -516,26 +533,24 @@ fn booted(next: &mut Cluster, node: u8, result: Result<Returned, Error>) {
     }
 }
 
-/// Records the result of a sync. `before` and `engine_version` are the task and the version before its last step.
 fn synced(
     next: &mut Cluster,
+    history: &mut History,
     node: u8,
-    before: &Task,
-    engine_version: u64,
+    (before, engine): (&Task, u64),
     result: Result<Returned, Error>,
 ) {
-    let history = &mut next.history;
     let bit = 1 << node;
     if let Task::Syncing(syncing) = before {
-        // The sync has read a table that the engine lacked, but the engine has since moved beyond that version.
         let is_stale = syncing
             .read()
-            .is_some_and(|(version, newer)| newer && version < engine_version);
+            .is_some_and(|(version, newer)| newer && version < engine);
         history.note_met(Met::StaleSync, is_stale);
     }
     match result {
         Ok(_) => *next.failing &= !bit,
         Err(error) => {
+            history.note_met(Met::SyncFails, *next.failing & bit != 0);
             *next.failing |= bit;
             unreadable(history, &error);
         }
@@ -557,13 +572,16 @@ impl Model for Nodes {
             crashes: Part::new(self.crashes),
             rollbacks: Part::new(self.rollbacks),
             registrations: Part::new(self.registrations),
-            history: History::default(),
+            history: History::new(nodes),
         };
         if self.seeded {
             for node in 0..nodes as u8 {
                 self.settle(&mut state, Action::Start(node));
                 self.settle(&mut state, Action::Bootstrap(node));
             }
+        }
+        if self.linear {
+            state.history.record();
         }
         vec![state]
     }

@@ -5,10 +5,10 @@ use concord_catalog::machine::StateLayout as _;
 use concord_catalog::{Admission, Engine, Error, Level, Route, Task, durable};
 use concord_checker::cluster::letter;
 use concord_model_harness::predicates::fairness_if;
-use concord_model_harness::violation::{always, holds, leads_to};
+use concord_model_harness::violation::{always, holds, leads_to, of_steps};
 use concord_search::model::{Assumption, Fairness, Stated};
 
-use super::history::{Met, PROBES, Wrong, mirrors};
+use super::history::{LINEARIZABLE, Met, PROBES, Wrong, mirrors};
 use super::workload::{Edit, Write};
 use super::{Action, Cluster, Nodes};
 use crate::display;
@@ -99,6 +99,7 @@ fn applies(property: &str, model: &Nodes) -> bool {
         }
         "durable_split_succeeds" => has_splits,
         "split_preserves_coverage" => has_splits && keeps_commits && is_strict,
+        "clean_up_is_bounded" => has_log,
         "deltas_compose" => has_log && keeps_commits,
         "delta_log_contiguous" | "history_matches" => has_log && is_undisturbed,
         _ => false,
@@ -235,6 +236,17 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
             )
             .assumes(NO_ROLLBACK)
             .witness("older_version_remembered"),
+        Claim::always(LINEARIZABLE, |_, state| state.history.is_linearizable())
+            .stated("Saves and snapshots are linearizable. Assumes no rollback.")
+            .assumes(NO_ROLLBACK)
+            .witness("lost_against_another")
+            .explains_path(|model, states, actions| {
+                let calls = of_steps(LINEARIZABLE, model, states, actions);
+                format!(
+                    "no order of atomic calls gives these results: {}",
+                    calls.join("; ")
+                )
+            }),
         always!("engine_follows_store", engines_follow)
             .stated(
                 "Syncs bring an engine to the version and the owners of a written catalog, also \
@@ -244,6 +256,9 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
         never!(EmptySeed)
             .stated("A bootstrap never saves an empty table.")
             .witness("empty_node_waits"),
+        always!("clean_up_is_bounded", is_bounded)
+            .stated("A save deletes at most a fixed number of old entries from the delta log.")
+            .witness("log_behind_its_window"),
     ]
 }
 
@@ -292,8 +307,19 @@ fn witnesses() -> Vec<Stated<Nodes>> {
             engines(state).any(|engine| engine.version() > 1 && engine.history_at(1).is_some())
         })
         .stated("An engine's history ring holds the table of an earlier version."),
+        Claim::sometimes("reset_to_a_snapshot", |_, state| {
+            engines(state).any(|engine| {
+                let before = engine.version().saturating_sub(1);
+                before > 1 && engine.history_at(before).is_none()
+            })
+        })
+        .stated("An engine skipped a version by loading a full snapshot."),
         Claim::sometimes("version_three", |_, state| state.history.last.version >= 3)
             .stated("The durable version reached 3."),
+        Claim::sometimes("log_behind_its_window", |model, state| {
+            most_mutations(model, state) > 1000
+        })
+        .stated("A save deletes expired entries of the delta log, up to the limit per save."),
         met!(empty_node_waits, LeftUnwritten)
             .stated("A node without routes bootstrapped first, and left the catalog unwritten."),
         met!(engine_went_back, WentBack)
@@ -319,6 +345,11 @@ fn witnesses() -> Vec<Stated<Nodes>> {
             })
         })
         .stated("H14: a route changed its group under the same id."),
+        met!(durable_split_fails, SplitFailed).stated(
+            "H15: a committed split was reported as failed because the engine rejects the table.",
+        ),
+        met!(sync_fails_again, SyncFails)
+            .stated("H16: two consecutive syncs of a node failed, and later ones will fail too."),
         Claim::sometimes("catalog_lost", |_, state| {
             *state.failing != 0 && state.history.last.version == 0
         })
@@ -489,4 +520,22 @@ fn history_matches(_: &Nodes, state: &Cluster) -> bool {
             )
         })
     })
+}
+
+fn most_mutations(_: &Nodes, state: &Cluster) -> usize {
+    let mutations = tasks(state).map(|task| match task {
+        Task::Saving(plan) => plan.mutations().len(),
+        _ => 0,
+    });
+    mutations.max().unwrap_or(0)
+}
+
+/// Returns whether each save stays within the clean-up limit (spec 13.3) plus the writes for two routes.
+fn is_bounded(model: &Nodes, state: &Cluster) -> bool {
+    const MAX_MUTATIONS: usize = 1024 + 8;
+    let count = most_mutations(model, state);
+    holds!(
+        count <= MAX_MUTATIONS,
+        "the save should change at most {MAX_MUTATIONS} records, but changes {count}"
+    )
 }

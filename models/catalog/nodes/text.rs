@@ -133,6 +133,7 @@ fn task_name(node: u8, task: u8) -> String {
 
 fn text(edit: Edit) -> String {
     match edit {
+        Edit::Read => "nothing".to_owned(),
         Edit::Move(key, group) => format!("a save that moves key \"{key}\" to group {group}"),
         Edit::Fence(key) => format!("a save that write-fences key \"{key}\""),
         Edit::Split(key) => format!("a split at key \"{key}\""),

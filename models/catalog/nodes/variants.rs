@@ -12,20 +12,12 @@ type Variant = VariantOf<Nodes>;
 /// Returns the variants of `catalog/saves`.
 pub(super) fn saves() -> Vec<Variant> {
     vec![
-        Variant::upstream(
-            "timestamp_before_write",
-            &["D2"],
-            &[
-                "version_steps_by_one",
-                "no_lost_save",
-                "commit_ts_increases",
-                "snapshot_is_atomic",
-            ],
-            Present,
-            "A save chooses its commit timestamp before it writes, so it can commit below the \
-             timestamp of an intervening write.",
-            |model| model.bug = Some(DriverBug::Early(Phase::Timestamp)),
-        ),
+        timestamp_before_write(&[
+            "version_steps_by_one",
+            "no_lost_save",
+            "commit_ts_increases",
+            "snapshot_is_atomic",
+        ]),
         Variant::upstream(
             "conflicts_checked_before_write",
             &["C3"],
@@ -43,6 +35,11 @@ pub(super) fn saves() -> Vec<Variant> {
             |model| model.bug = Some(DriverBug::Early(Phase::Watermark)),
         ),
     ]
+}
+
+/// Returns the variants of `catalog/histories`.
+pub(super) fn histories() -> Vec<Variant> {
+    vec![timestamp_before_write(&["saves_linearizable"])]
 }
 
 /// Returns the variants of `catalog/tables`.
@@ -79,4 +76,16 @@ pub(super) fn deltas() -> Vec<Variant> {
         "A split writes no delta.",
         |model| model.bug = Some(DriverBug::DeltaLost),
     )]
+}
+
+fn timestamp_before_write(violates: &'static [&'static str]) -> Variant {
+    Variant::upstream(
+        "timestamp_before_write",
+        &["D2"],
+        violates,
+        Present,
+        "A save chooses its commit timestamp before it writes, so it can commit below the \
+         timestamp of an intervening write.",
+        |model| model.bug = Some(DriverBug::Early(Phase::Timestamp)),
+    )
 }

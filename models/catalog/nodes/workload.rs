@@ -15,6 +15,8 @@ pub(super) struct Client {
 /// A client's change to the table that it read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Edit {
+    /// Reads the table without changing it.
+    Read,
     /// Assigns the route that contains this key to this group.
     Move(&'static str, u64),
     /// Write-fences the route that owns this key.
@@ -30,7 +32,7 @@ pub(super) enum Edit {
 }
 
 impl Edit {
-    /// Returns the call that applies the edit to `seen`, or `None` if no route can be split at its key.
+    /// Returns the call that applies the edit to `seen`, or `None` for a plain read.
     pub(super) fn call(self, seen: &Snapshot) -> Option<Call> {
         let expected = seen.version;
         let first = seen.routes.first().map_or(1, |route| route.id);
@@ -44,6 +46,7 @@ impl Edit {
             routes
         };
         let routes = match self {
+            Self::Read => return None,
             Self::Move(key, group) => change(key, &|route| route.group = group),
             Self::Fence(key) => change(key, &|route| route.state = RouteState::WriteFenced),
             Self::Split(key) => {
@@ -75,8 +78,8 @@ fn route(id: u64, start: &'static str, end: Option<&'static str>, group: u64) ->
 pub(super) enum Write {
     /// Writes a key outside the catalog's reserved keys, two timestamps after the last commit.
     User,
-    /// Raises the version by one without writing a delta.
-    Version,
+    /// Raises the version by this much without writing a delta.
+    Version(u64),
 }
 
 impl Write {
@@ -90,14 +93,16 @@ impl Write {
         };
         match self {
             Self::User => put("user".into(), "x".into(), 2),
-            Self::Version => put(keys::VERSION.into(), codec::encode_number(version + 1), 1),
+            Self::Version(by) => put(keys::VERSION.into(), codec::encode_number(version + by), 1),
         }
     }
 
-    pub(super) const fn text(self) -> &'static str {
+    pub(super) fn text(self) -> String {
         match self {
-            Self::User => "a write outside the catalog",
-            Self::Version => "a foreign write that raises the version without a delta",
+            Self::User => "a write outside the catalog".to_owned(),
+            Self::Version(by) => {
+                format!("a foreign write that raises the version by {by} without a delta")
+            }
         }
     }
 }
