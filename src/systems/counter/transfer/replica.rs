@@ -173,7 +173,8 @@ pub struct Replica {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) lost: Vec<KeyRange>,
     /// The root digest of the table, if the driver has supplied it (CTR-37).
-    #[serde(skip_serializing_if = "Option::is_none")]
+    // Saved counterexamples have digests of this form.
+    #[serde(rename = "summary", skip_serializing_if = "Option::is_none")]
     root_digest: Option<RootDigest>,
     #[serde(skip_serializing_if = "CoarseRanges::is_empty")]
     coarse: CoarseRanges,

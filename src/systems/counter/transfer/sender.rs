@@ -89,6 +89,8 @@ struct Span {
 /// The kind of message that awaits its reply.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum InFlight {
+    // Saved counterexamples have digests of this form.
+    #[serde(rename = "Summary")]
     RootDigest,
     CoarseRanges(Vec<Span>),
     /// The digests of the entries of the page at these indices.
