@@ -42,6 +42,7 @@ pub(super) enum Command {
 
 impl Command {
     pub(super) fn run(self, console: &mut Console<'_>) -> anyhow::Result<u8> {
+        concord_cli::signals::report_oversized_files();
         match self {
             Command::Counter(counter) => counter.run(console),
             Command::Causal(causal) => causal.run(console),

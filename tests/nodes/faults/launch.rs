@@ -64,10 +64,8 @@ impl Launch {
         stderr: PathBuf,
     ) -> (Node, Option<SocketAddr>) {
         fs::create_dir_all(folder.join(&self.store)).expect("a new directory");
-        // With SIGXFSZ ignored, a write beyond the file size limit returns an error.
-        let mut command = Command::new("sh");
-        command.args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""]);
-        command.arg(binary()).current_dir(folder);
+        let mut command = Command::new(binary());
+        command.current_dir(folder);
         command.args([S::NAME, "node", "--listen", "127.0.0.1:0"]);
         command.args(self.accept_loss.then_some(ACCEPT_LOSS));
         S::configure(self, &mut command);

@@ -9,8 +9,7 @@ use serde_json::{Value, json};
 /// A node whose files cannot grow beyond 1.2 MB, as on a full disk.
 fn confined(folder: &Path, arguments: &[&str]) -> Node {
     let mut command = Command::new("sh");
-    // With SIGXFSZ ignored, a write beyond the limit returns an error.
-    let limited = "trap '' XFSZ; ulimit -f 2400; exec \"$0\" \"$@\"";
+    let limited = "ulimit -f 2400; exec \"$0\" \"$@\"";
     command.args(["-c", limited, env!("CARGO_BIN_EXE_concord")]);
     start(command, folder, arguments)
 }

@@ -111,8 +111,7 @@ fn chunks_of_a_rejected_batch_arrive_once_it_is_accepted() {
 #[cfg(unix)]
 fn confined(home: &Home, name: &'static str, overlay: Address, arguments: &[&str]) -> Node {
     let mut command = std::process::Command::new("sh");
-    // With SIGXFSZ ignored, a write beyond the limit returns an error.
-    let limited = "trap '' XFSZ; ulimit -f 2100; exec \"$0\" \"$@\"";
+    let limited = "ulimit -f 2100; exec \"$0\" \"$@\"";
     command.args(["-c", limited, env!("CARGO_BIN_EXE_concord")]);
     command.args(["pullsync", "node", "--overlay", &format!("{overlay:?}")]);
     command.args(["--batch", &BATCH.repeat(32), "--store"]);
