@@ -224,7 +224,8 @@ impl<P: Protocol> Cluster<P> {
     /// Appends the enabled local actions and faults of a node, except those that end a query.
     pub(super) fn own_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
         let host = &state.hosts[usize::from(node)];
-        // The ticks of a busy node continue its step, so the bounds on timers do not apply to them.
+        // A busy node is in the middle of a step, and nothing else happens until that ends. Its ticks continue the step, so
+        // the bounds on timers do not apply to them.
         if let Some(busy) = self.busy_node(state) {
             let machine = (busy == node).then(|| host.machine.as_ref()).flatten();
             let ticks = machine.map_or_else(Vec::new, |it| self.protocol.ticks(it));

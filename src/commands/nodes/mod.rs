@@ -42,6 +42,7 @@ pub(super) enum Command {
 
 impl Command {
     pub(super) fn run(self, console: &mut Console<'_>) -> anyhow::Result<u8> {
+        // A store that reaches the limit on file sizes must stop its node with an error, as a full disk does.
         concord_cli::signals::report_oversized_files();
         match self {
             Command::Counter(counter) => counter.run(console),

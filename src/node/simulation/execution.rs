@@ -396,7 +396,8 @@ impl Cluster {
         if status.fresh_ids < host.fresh_ids {
             abort_check(FORGOTTEN_IDS);
         }
-        // All threads share the table, so only a node's first id takes its lock.
+        // The report names the order of fresh ids as a restriction if any walk has drawn one. All threads share that flag,
+        // so only a node's first id takes its lock.
         if host.fresh_ids == 0 && status.fresh_ids > 0 {
             self.plan.table.memo().has_live_ids = true;
         }

@@ -1,4 +1,5 @@
-//! Runs a search with the lookahead, and its second pass if it needs one.
+//! Runs a search with the lookahead, and its second pass if it needs one. The *lookahead* expands states depth first,
+//! ahead of the breadth-first search.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -23,7 +24,8 @@ pub enum Attempt {
     Panicked(Box<dyn Any + Send>),
 }
 
-/// Searches in memory with the lookahead, if that suits the model, its properties and the limits.
+/// Searches in memory with the lookahead, if that suits the model, its properties and the limits. Liveness and a limit on
+/// the depth need the breadth-first graph. After a panic that the order may have caused, the caller must search without it.
 pub fn attempt(
     model: &Description<'_>,
     setting: &SearchContext<'_>,
@@ -52,6 +54,7 @@ pub fn attempt(
         resume_unwind(panic);
     }
     Retry::DepthFirstFailure.announce(setting.observer);
+    // Only the panic of a predicate that ran out of order is dropped, because the next search meets it again if it matters.
     if is_in_predicate && speculation.has_begun() {
         Attempt::Declined
     } else {

@@ -50,6 +50,7 @@ impl Posts {
     pub(super) fn stage(&self, op: Op<Arc<str>>) -> Result<Returns<Arc<str>>, PostError> {
         match op {
             Op::Like { tweet, user } => return self.set_like(&tweet, &user, Direction::Incr),
+            // Only counts are kept here, and the one count that a deletion changes is its author's like (T-12).
             Op::Unlike { tweet, user } | Op::DeleteTweet { tweet, user } => {
                 return self.set_like(&tweet, &user, Direction::Decr);
             }

@@ -59,6 +59,7 @@ impl Decision<'_> {
         if !self.backend.is_distributed() {
             return Ok(has_passed);
         }
+        // The second search runs if any worker has seen an id. Each first drops its model, whose bounds must then change.
         models.release(None, self.backend, has_ids && has_passed)
     }
 }

@@ -134,13 +134,16 @@ impl Singles {
         }
     }
 
-    /// Returns the sum of the first `counts` single-writer counts in the list.
+    /// Returns the sum of the first `counts` single-writer counts in the list. A thread appends a count before it
+    /// raises that number, which the caller has read. Like an atomic addition, the sum wraps.
     #[inline]
     pub(super) fn sum(&self, counts: u64) -> u64 {
         let mut link = &self.first;
         let mut sum = 0_u64;
         for _ in 0..counts {
-            let at = link.get().expect("counts are told once they are there");
+            let at = link
+                .get()
+                .expect("a count is appended before it is counted");
             sum = sum.wrapping_add(at.count.load());
             link = &at.next;
         }

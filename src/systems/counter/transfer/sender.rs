@@ -117,6 +117,7 @@ impl Sender {
         }
     }
 
+    /// Returns whether a pass has begun, and has spans of keys left to visit. The page of its last span may still be in flight.
     fn has_begun_pass(&self) -> bool {
         let is_comparing = matches!(
             self.in_flight,
