@@ -7,6 +7,7 @@ mod defects;
 mod framed;
 mod fuzz;
 mod identity;
+mod record;
 mod replica;
 mod shell;
 mod together;

@@ -197,3 +197,27 @@ fn argument_outside_its_range_makes_the_step_unusable() {
         );
     }
 }
+
+#[test]
+fn unknown_word_makes_the_step_unusable() {
+    let before = r#"
+        node_new node=a overlay="$00" batches=[] -> null
+        a client_open session=e peer="$80" bin=0 from=1 to=1 ruid=1 -> {"frames":"0208010410011801"}
+    "#;
+    // Each line names an argument that takes one of a few words, and gives a step with another word.
+    let cases = r#"
+        message: decode message=other data=""
+        message: encode message=other fields={}
+        stream: protocol_id stream=other
+        mode: a chunk_put mode=other chunks=[]
+        reason: a client_broken session=e reason=other
+        worker: a worker_done peer="$80" bin=0 worker=other outcome=failed
+        outcome: a worker_done peer="$80" bin=0 worker=live outcome=other
+    "#;
+    for case in cases.trim().lines() {
+        let (argument, step) = case.trim().split_once(": ").unwrap();
+        let trace = trace(&format!("{before}{step} -> null"));
+        let expected = format!("unusable 4 args.{argument}");
+        assert_eq!(verdict(&trace), expected, "{step}");
+    }
+}

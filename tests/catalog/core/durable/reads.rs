@@ -1,4 +1,4 @@
-//! Tests the order of errors in reads, and reads of the records of the other level (spec 6.1).
+//! Tests the errors of reads and their order, and reads of the records of the other level (spec 6.1).
 
 use bytes::Bytes;
 use concord_catalog::codec::encode_route;
@@ -47,6 +47,17 @@ fn first_bad_record_in_key_order_determines_the_error() {
         }
         assert_eq!(code(world.snapshot()), expected);
     }
+}
+
+#[test]
+fn invalid_record_errors_describe_the_cause() {
+    let mut world = World::new(LEVEL_1);
+    world.put(keys::route(3), encoded("4:[,~)->1"));
+    let mismatch = Error::RouteKeyIdMismatch { key: 3, record: 4 };
+    assert_eq!(world.snapshot(), Err(mismatch));
+    world.put([keys::ROUTE_PREFIX, b"abc"].concat(), "");
+    world.delete(keys::route(3));
+    assert_eq!(world.snapshot(), Err(Error::InvalidRouteKey { suffix: 3 }));
 }
 
 #[test]
