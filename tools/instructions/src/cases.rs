@@ -14,7 +14,7 @@ use concord_causal::replica::{Replica, Store, Update};
 use concord_causal::{FramedRequest, Group, Name, Node};
 use concord_counter::shell::Live;
 use concord_counter::transfer::{
-    self, Cache, Capacity, Entries, Memtable, Message, Origin, Record, Summary, Version,
+    self, Cache, Capacity, Entries, Memtable, Message, Origin, Record, RootDigest, Version,
 };
 use concord_counter::{DataKey, Direction, Generation};
 use concord_pullsync::IntervalSet;
@@ -125,7 +125,7 @@ fn merge(calls: u64) {
     let (config, mut cache) = counter_node();
     let table = Memtable::default();
     let mut replica = transfer::Replica::new(config);
-    replica.set_summary(Summary::default());
+    replica.set_root_digest(RootDigest::default());
     let keys = (0..SUB_COUNTERS).map(|key| format!("/STATS/incr/k{key}/a/{}", Generation([1; 16])));
     let keys = Entries::from_iter(keys.map(|key| (key, Version::default())));
     for total in 1..=calls {
