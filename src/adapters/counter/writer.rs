@@ -3,9 +3,9 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, Weak};
 
-use concord_counter::Direction;
 use concord_counter::process::{Alerts, Process};
 use concord_counter::shell::{Live, ThreadWriter};
+use concord_counter::{DataKey, Direction};
 
 use super::commit::{CommitError, Committer};
 use super::engine::Engine;
@@ -32,7 +32,7 @@ impl SharedWriter {
     /// Increments a counter by one (CTR-8).
     ///
     /// # Errors
-    /// If the key is not [in normal form](concord_counter::DataKey::parse), the counter has stopped or the count would overflow; nothing
+    /// If the key is not [in normal form](DataKey::parse), the counter has stopped or the count would overflow; nothing
     /// is counted then. Also if the commit fails, under [`Durability::EachIncrement`](super::Durability::EachIncrement)
     /// or during a close. That increment is still counted, and must not be repeated while the counter is open.
     /// [`CommitError::is_counted`] distinguishes the two.
@@ -77,6 +77,8 @@ impl SharedWriter {
     /// Counts one in the process instead of this thread's own memory, because only the process can refuse an overflow.
     #[cold]
     fn count_checked(&self, direction: Direction, key: &str) -> Result<(), CallError> {
+        // A bad key is reported as such even if the counter is closed.
+        DataKey::parse(key)?;
         let engine = self.engine.upgrade().ok_or(CallError::Stopped)?;
         // The commit that takes this writer's other counts also takes this one.
         Process::count(&mut locked(&engine).process, direction, key, 1)?;
