@@ -170,7 +170,8 @@ impl fmt::Display for Broadcast {
 /// The end of a counterexample.
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (left, pending) = (&self.left, Vec::from_iter(self.channel.pending()));
+        let left = &self.left;
+        let pending = Vec::from_iter(self.channel.pending());
         writeln!(f, "{left:?} have left the queue, which holds {pending:?}")?;
         for length in &self.lengths_at_drops {
             writeln!(f, "it held {length} of {CAPACITY} messages at a drop")?;

@@ -197,7 +197,8 @@ impl fmt::Display for Catalog {
 /// The end of a counterexample.
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (stored, acknowledged) = (self.stored_splits(), self.acknowledged_splits());
+        let stored = self.stored_splits();
+        let acknowledged = self.acknowledged_splits();
         writeln!(f, "the splits at {acknowledged:?} were acknowledged")?;
         writeln!(f, "the stored table is split at {stored:?}")
     }

@@ -96,7 +96,6 @@ impl Model for Causal {
                 if !self.has_bug {
                     delivered.extend(ready.expect("a valid message"));
                 } else if !delivered.contains(&id) {
-                    // The seeded bug: the node delivers on arrival, whatever its buffer says.
                     delivered.push(id);
                 }
                 receiver.waiting.insert(id);
@@ -126,7 +125,8 @@ impl Model for Causal {
             // A buffer names exactly the lacking causes, so that the node can ask for them again.
             Property::<Self>::always("knows_what_it_lacks", |_, state| {
                 state.nodes.iter().all(|node| {
-                    let (gaps, lacking) = (node.buffer.gaps(&[]), state.lacking_causes(node));
+                    let gaps = node.buffer.gaps(&[]);
+                    let lacking = state.lacking_causes(node);
                     state.network.iter().all(|(id, message)| {
                         gaps.iter().any(|gap| gap.contains(message.id())) == lacking.contains(id)
                     })

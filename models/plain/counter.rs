@@ -86,7 +86,8 @@ impl Model for Counter {
                 next.increments += 1;
             }
             Action::Merge { from, to } => {
-                let (sender, receiver) = (&state.nodes[from], &mut next.nodes[to]);
+                let sender = &state.nodes[from];
+                let receiver = &mut next.nodes[to];
                 receiver.counters.merge(&sender.counters.snapshot());
                 receiver.seen.extend(&sender.seen);
             }
@@ -147,7 +148,8 @@ impl fmt::Display for Counter {
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, node) in self.nodes.iter().enumerate() {
-            let (value, expected) = (node.counters.value(KEY), node.seen.len());
+            let value = node.counters.value(KEY);
+            let expected = node.seen.len();
             writeln!(f, "node {index} reads {value}, and should read {expected}")?;
         }
         Ok(())

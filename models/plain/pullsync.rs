@@ -155,7 +155,8 @@ impl fmt::Display for Pullsync {
 /// The end of a counterexample.
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (sealed, chunks) = (Vec::from_iter(&self.disk.sealed), &self.disk.chunks);
+        let sealed = Vec::from_iter(&self.disk.sealed);
+        let chunks = &self.disk.chunks;
         writeln!(f, "the disk has sealed {sealed:?}, and stored {chunks:?}")?;
         if let Some(chunk) = self.disk.skipped_chunk() {
             writeln!(f, "after a crash, chunk {chunk} would never be requested")?;

@@ -178,7 +178,8 @@ fn compare_increments(
 ) -> Times {
     const PIPELINES_PER_CALL: usize = 100;
     let mut rounds = Rounds::default();
-    let (mut sent_to_node, mut sent_to_valkey) = (0, 0);
+    let mut sent_to_node = 0;
+    let mut sent_to_valkey = 0;
     for (name, server, sent) in [
         (CONCORD, &mut *node, &mut sent_to_node),
         (VALKEY, valkey, &mut sent_to_valkey),

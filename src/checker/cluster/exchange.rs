@@ -8,7 +8,7 @@ use super::protocol::Protocol;
 /// *publication* is a broadcast that can fail. The node gets their outcomes as [`Event::Answered`](super::Event::Answered)
 /// and [`Event::Published`](super::Event::Published).
 ///
-/// Most protocols need neither. One that does implements this trait, and returns `self` from [`Protocol::exchange`].
+/// A protocol with queries or publications implements this trait, and returns `self` from [`Protocol::exchange`].
 pub trait Exchange<P: Protocol> {
     /// Returns the machine's outstanding queries. Defaults to none.
     fn queries(&self, _machine: &P::Machine) -> Vec<P::Query> {

@@ -35,7 +35,8 @@ proptest! {
 
 #[test]
 fn clocks_of_different_lengths_merge_but_are_not_comparable() {
-    let (mut short, long) = (Clock::from_entries([2]), Clock::from_entries([1, 3]));
+    let mut short = Clock::from_entries([2]);
+    let long = Clock::from_entries([1, 3]);
     assert_eq!(short.partial_cmp(&long), None);
     short.merge(&long);
     assert_eq!(short.entries(), [2, 3]);

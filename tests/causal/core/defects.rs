@@ -186,7 +186,8 @@ fn torn_clock_file_sets_the_clock_back_or_halts_the_node() {
         node
     };
     // After the write to the send log, the file `a:1;b:15` is first `a:1`, and then `a:1;b:1`.
-    let (without_last_entry, without_last_digit) = (2, 3);
+    let without_last_entry = 2;
+    let without_last_digit = 3;
     for (writes, entry) in [(without_last_entry, 0), (without_last_digit, 1)] {
         assert_delivers_up_to(
             crashed_in_submit(ClockSave::InPlace, 15, writes),

@@ -47,7 +47,8 @@ fn small_views_find_the_same_keys_as_text_views() {
         layout: Layout::Documented,
         isolation: Isolation::AnyDepth,
     };
-    let (mut views, mut keys) = (Vec::new(), Vec::new());
+    let mut views = Vec::new();
+    let mut keys = Vec::new();
     for (small, text) in ids() {
         for stat in Stat::ALL {
             let text_view = Text::<u64>::view(format, stat, &text);

@@ -99,7 +99,8 @@ fn take_over_delivers_the_waiting_messages_of_peers_and_join_keeps_them() {
 
     // The second message of c waits for the first one, which nobody has.
     let waits = "c|c:2|x";
-    let (of_b, of_c) = (holding(&[APPEND, waits]), holding(&[waits, CREATE]));
+    let of_b = holding(&[APPEND, waits]);
+    let of_c = holding(&[waits, CREATE]);
     let ahead = Holdings {
         clock: [("a".to_owned(), 1)].into(),
         ..Holdings::default()

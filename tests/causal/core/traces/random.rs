@@ -150,7 +150,8 @@ impl Recording {
                 let peer = (node + distance) % NODES.len();
                 let holdings = self.call(peer, "holdings", json!({}), None);
                 let joined = self.call(node, "join", json!({"holdings": holdings["wire"]}), None);
-                let (own, theirs) = (self.clocks[node], self.clocks[peer]);
+                let own = self.clocks[node];
+                let theirs = self.clocks[peer];
                 self.clocks[node] = std::array::from_fn(|member| own[member].max(theirs[member]));
                 assert_eq!(
                     clock(&joined),

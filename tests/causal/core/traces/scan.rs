@@ -19,7 +19,8 @@ struct Message {
 impl Message {
     /// Encodes a transfer of this message, with an opaque payload.
     fn wire(self, profile: &str) -> String {
-        let (sender, [a, b]) = (SENDERS[self.sender], self.stamp);
+        let sender = SENDERS[self.sender];
+        let [a, b] = self.stamp;
         if profile == "text" {
             return connection(&format!("{sender}|a:{a};b:{b}|x"));
         }
@@ -50,7 +51,9 @@ struct Receiver {
 impl Receiver {
     /// Scans the log until it has delivered `limit` messages or all entries wait. Returns the result of `apply_ready`.
     fn apply(&mut self, profile: &str, limit: usize) -> Value {
-        let (mut applied, mut purged, mut position) = (Vec::new(), 0, 0);
+        let mut applied = Vec::new();
+        let mut purged = 0;
+        let mut position = 0;
         while applied.len() < limit
             && let Some(found) = self.find(position).or_else(|| self.find(0))
         {
@@ -73,7 +76,8 @@ impl Receiver {
     fn find(&self, start: usize) -> Option<usize> {
         (start..self.log.len()).find(|position| {
             let Message { sender, stamp } = self.log[*position];
-            let (other, next) = (1 - sender, self.clock[sender] + 1);
+            let other = 1 - sender;
+            let next = self.clock[sender] + 1;
             stamp[sender] < next || (stamp[sender] == next && stamp[other] <= self.clock[other])
         })
     }

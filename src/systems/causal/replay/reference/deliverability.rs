@@ -21,7 +21,8 @@ pub enum Deliverability {
 impl Clock {
     /// Returns whether a node with this clock can deliver the message of `sender` with `stamp` (spec 2, rule 4). O(n).
     pub fn deliverability(&self, sender: Node, stamp: &Self) -> Deliverability {
-        let (delivered, seq) = (self.get(sender), stamp.get(sender));
+        let delivered = self.get(sender);
+        let seq = stamp.get(sender);
         if seq <= delivered {
             return Deliverability::Duplicate;
         }

@@ -82,7 +82,8 @@ impl State {
                 Found::Duplicate { id } => self.write(Write::Purge { id }, outputs),
                 Found::Apply { id, entry } => {
                     if is_written {
-                        let (sender, seq) = (entry.message.sender, entry.message.seq());
+                        let sender = entry.message.sender;
+                        let seq = entry.message.seq();
                         self.change(Change::Delivered(Arc::clone(&entry.message)), outputs);
                         self.pending.delivered(sender, seq);
                     }

@@ -25,7 +25,8 @@ pub(crate) struct Obstacles {
 /// Classifies an already delivered message as upstream does: it is a duplicate only if it is its sender's latest one
 /// and all its dependencies are delivered (D1).
 pub(crate) fn classify_duplicate(message: &Message, clock: &Clock) -> Deliverability {
-    let (sender, seq) = (message.sender, message.seq());
+    let sender = message.sender;
+    let seq = message.seq();
     if seq < clock.get(sender) {
         // It waits for its own delivery, which is past, so it stays in the log forever.
         return Deliverability::Wait { node: sender, seq };
