@@ -2,10 +2,13 @@
 
 use std::error::Error;
 use std::fmt::Debug;
+use std::fs;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+use crate::saved::SAVED;
 
 /// A way to store a value.
 #[derive(Clone, Copy, Debug)]
@@ -42,23 +45,60 @@ impl Format {
 
     /// Stores a value, and loads it as a `U`.
     pub fn reload<U: DeserializeOwned>(self, value: &impl Serialize) -> Result<U, Box<dyn Error>> {
+        self.read(&self.write(value)?)
+    }
+
+    fn write(self, value: &impl Serialize) -> Result<Vec<u8>, Box<dyn Error>> {
         Ok(match self {
-            Self::Json => serde_json::from_str(&serde_json::to_string(value)?)?,
-            Self::JavaScript => serde_json::from_value(rounded(serde_json::to_value(value)?))?,
-            Self::Toml => {
-                toml::from_str::<Document<U>>(&toml::to_string(&Document { value })?)?.value
-            }
+            Self::Json => serde_json::to_vec(value)?,
+            Self::JavaScript => serde_json::to_vec(&rounded(serde_json::to_value(value)?))?,
+            Self::Toml => toml::to_string(&Document { value })?.into_bytes(),
             Self::Cbor => {
                 let mut bytes = Vec::new();
                 ciborium::into_writer(value, &mut bytes)?;
-                ciborium::from_reader(&bytes[..])?
+                bytes
             }
-            Self::MessagePack => rmp_serde::from_slice(&rmp_serde::to_vec(value)?)?,
-            Self::NamedMessagePack => rmp_serde::from_slice(&rmp_serde::to_vec_named(value)?)?,
-            Self::Postcard => postcard::from_bytes(&postcard::to_vec(value)?)?,
-            Self::Bincode => bincode::deserialize(&bincode::serialize(value)?)?,
+            Self::MessagePack => rmp_serde::to_vec(value)?,
+            Self::NamedMessagePack => rmp_serde::to_vec_named(value)?,
+            Self::Postcard => postcard::to_vec(value)?,
+            Self::Bincode => bincode::serialize(value)?,
         })
     }
+
+    fn read<U: DeserializeOwned>(self, bytes: &[u8]) -> Result<U, Box<dyn Error>> {
+        Ok(match self {
+            Self::Json | Self::JavaScript => serde_json::from_slice(bytes)?,
+            Self::Toml => toml::from_slice::<Document<U>>(bytes)?.value,
+            Self::Cbor => ciborium::from_reader(bytes)?,
+            Self::MessagePack | Self::NamedMessagePack => rmp_serde::from_slice(bytes)?,
+            Self::Postcard => postcard::from_bytes(bytes)?,
+            Self::Bincode => bincode::deserialize(bytes)?,
+        })
+    }
+}
+
+/// Returns the values that release 0.2.0 saved as `plain/NAME.json`, and asserts that each binary file has the same ones.
+///
+/// In every file, the text "end" follows the values. It exposes a reader that consumes too few or too many bytes.
+pub fn load_saved<T: DeserializeOwned + PartialEq + Debug>(name: &str) -> T {
+    let load = |format: Format, extension: &str| {
+        let file = format!("{SAVED}/plain/{name}.{extension}");
+        let loaded = format.read(&fs::read(&file).expect(&file));
+        let (values, end): (T, String) = loaded.expect(&file);
+        assert_eq!(end, "end", "{file}");
+        values
+    };
+    let expected = load(Format::Json, "json");
+    for (format, extension) in [
+        (Format::Cbor, "cbor"),
+        (Format::MessagePack, "msgpack"),
+        (Format::NamedMessagePack, "named.msgpack"),
+        (Format::Postcard, "postcard"),
+        (Format::Bincode, "bincode"),
+    ] {
+        assert_eq!(load(format, extension), expected, "{format:?}");
+    }
+    expected
 }
 
 /// Asserts that `value`, stored in each format, loads as `expected`.

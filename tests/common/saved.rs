@@ -1,7 +1,7 @@
 //! The files that earlier releases wrote. Never record them again.
 //!
 //! `counter`, `causal` and `pullsync` have a folder for each storage format. Its `expected.json` has the values that the
-//! release itself read back.
+//! release itself read back. `plain` has the plain types and their messages, which [`crate::formats::load_saved`] reads.
 
 use std::fs::{self, File};
 use std::io;

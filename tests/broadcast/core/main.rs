@@ -3,6 +3,7 @@
 mod core;
 mod inbox;
 mod reentry;
+mod saved;
 mod stored;
 mod take;
 mod threads;

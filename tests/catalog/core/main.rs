@@ -7,6 +7,7 @@ mod durable;
 mod fuzz;
 mod index;
 mod route_table;
+mod saved;
 mod shell;
 mod store;
 mod summary;

@@ -9,6 +9,7 @@ mod fuzz;
 mod identity;
 mod record;
 mod replica;
+mod saved;
 mod shell;
 mod together;
 mod traces;

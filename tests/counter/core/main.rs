@@ -11,6 +11,7 @@ mod pieces;
 mod pn_counters;
 mod protocol;
 mod ranges;
+mod saved;
 mod small;
 mod steps;
 mod traces;

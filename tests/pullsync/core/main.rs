@@ -11,6 +11,7 @@ mod intervals;
 mod node;
 mod process;
 mod puller;
+mod saved;
 mod server;
 mod shell;
 mod small;
