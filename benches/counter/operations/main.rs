@@ -4,14 +4,16 @@
 mod inputs;
 mod peers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::hint::black_box;
+use std::time::Duration;
 
 use concord_counter::{CounterDelta, PnCounters, SavedCounters};
 use inputs::{Input, Keys, Shape, generation};
 use mimalloc::MiMalloc;
 use peers::{Counter, Crdts, Kit, Map, Tracked};
+use support::rounds::timed;
 use support::survey::{self, CONCORD, Survey};
 
 /// The allocator of the command.
@@ -53,6 +55,7 @@ fn main() {
             let input = Input::new(shape);
             single_keys(survey, &input, shape);
             exchanges(survey, &input);
+            arrivals(survey, &input);
             // With more keys, these rows would take minutes.
             if input.keys.len() <= 10_000 {
                 whole_maps(survey, &input);
@@ -230,6 +233,58 @@ fn exchanges(survey: &mut Survey, input: &Input) {
             }
         }
     );
+}
+
+/// Times the receiver of a delta in bincode. The baselines borrow their keys from the message, and track no changes.
+fn arrivals(survey: &mut Survey, input: &Input) {
+    let name = format!("decode and merge {BATCH} increments, {}", input.name);
+    survey.row(&name, |rounds| {
+        let mut sender = PnCounters::new("sender", generation(u64::MAX));
+        let mut receiver = input.ours.clone();
+        let send = move |keys: &[String]| {
+            keys.iter().for_each(|key| _ = sender.increment(key, 1));
+            bincode::serialize(&sender.take_changes()).expect("it serializes")
+        };
+        let receive = move |bytes: &[u8]| {
+            receiver.merge(&bincode::deserialize(bytes).expect("it is valid"));
+        };
+        rounds.add_timed(CONCORD, messages(input, send, receive));
+        rounds.add_timed(Kit::NAME, baseline_messages(input, &input.kit));
+        rounds.add_timed(Crdts::NAME, baseline_messages(input, &input.crdts));
+    });
+}
+
+fn baseline_messages<C: Counter>(input: &Input, map: &Map<C>) -> impl FnMut(u64) -> Duration {
+    let mut sender = Map::<C>::new(u64::MAX);
+    let mut receiver = map.clone();
+    let send = move |keys: &[String]| {
+        keys.iter().for_each(|key| sender.update(key, C::add));
+        let changed = BTreeSet::from_iter(keys).into_iter();
+        let changes = changed.map(|key| (key, sender.counters[key].change(sender.writer)));
+        bincode::serialize(&Vec::from_iter(changes)).expect("it serializes")
+    };
+    let receive = move |bytes: &[u8]| {
+        let changes: Vec<(&str, C::Change)> = bincode::deserialize(bytes).expect("it is valid");
+        for (key, change) in &changes {
+            receiver.update(key, |counter, _| counter.receive(change));
+        }
+    };
+    messages(input, send, receive)
+}
+
+/// Returns a function that passes a number of batches from `send` to `receive`, and times only the latter.
+fn messages(
+    input: &Input,
+    mut send: impl FnMut(&[String]) -> Vec<u8>,
+    mut receive: impl FnMut(&[u8]),
+) -> impl FnMut(u64) -> Duration {
+    // The receiver meets the sender before the timing starts.
+    receive(&send(&input.keys));
+    let mut batches = input.present.chunks(BATCH).cycle();
+    move |count| {
+        let messages = Vec::from_iter(batches.by_ref().take(count as usize).map(&mut send));
+        timed(|| messages.iter().for_each(|bytes| receive(bytes)))
+    }
 }
 
 fn whole_maps(survey: &mut Survey, input: &Input) {

@@ -13,7 +13,7 @@ pub(crate) type Crdts = crdts::PNCounter<u64>;
 pub(crate) trait Counter: Clone + Eq + Serialize + DeserializeOwned + 'static {
     const NAME: &str;
     /// The least that the library can send after a writer's increments.
-    type Change;
+    type Change: Serialize + DeserializeOwned;
 
     fn empty(writer: u64) -> Self;
     fn add(&mut self, writer: u64);
