@@ -28,6 +28,8 @@ pub mod keys;
 mod path;
 mod pn_counters;
 pub mod process;
+#[cfg(feature = "random")]
+mod random;
 #[cfg(feature = "trace")]
 pub mod replay;
 pub mod shell;
