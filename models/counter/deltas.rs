@@ -1,9 +1,10 @@
-//! `counter/deltas`: every short sequence of counts, lost deltas, pulls and restarts on three `PnCounters`.
+//! `counter/deltas`: every short sequence of counts, lost deltas, whole and partial pulls, and restarts on three `PnCounters`.
 
 use std::array;
+use std::collections::BTreeSet;
 
 use concord_checker::registry::Precompiled;
-use concord_counter::{CounterDelta, CounterSummary, Direction};
+use concord_counter::{CounterDelta, CounterEntry, Direction};
 use concord_counter::{Generation, PnCounters, SavedCounters};
 use concord_model_harness::lockstep::{self, Comparison, Pair, SeededBug, compare};
 use concord_model_harness::story;
@@ -35,9 +36,24 @@ type Table<T> = [[T; SUMS.len()]; RESTARTED + 1];
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
-    Count { node: usize, sum: usize, push: Push },
-    Pull { from: usize, to: usize },
-    Restart { has_backup: bool },
+    Count {
+        node: usize,
+        sum: usize,
+        push: Push,
+    },
+    Pull {
+        from: usize,
+        to: usize,
+    },
+    /// The reply has a part for each entry, and only this one arrives. Earlier parts are lost, and later ones exceed a limit.
+    PullPart {
+        from: usize,
+        to: usize,
+        part: usize,
+    },
+    Restart {
+        has_backup: bool,
+    },
 }
 
 /// The fate of the delta that a replica can send after a count.
@@ -64,18 +80,14 @@ struct Ring {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Replica {
     counters: PnCounters,
-    /// Equal counters can have different summaries, so the search must not merge them.
-    summary: CounterSummary,
     totals: Table<u64>,
     is_changed: Table<bool>,
 }
 
 impl Replica {
     fn new(node: usize, generation: u8) -> Self {
-        let counters = PnCounters::new(NAMES[node], Generation([generation; 16]));
         Self {
-            summary: counters.summary(),
-            counters,
+            counters: PnCounters::new(NAMES[node], Generation([generation; 16])),
             totals: Table::default(),
             is_changed: Table::default(),
         }
@@ -96,6 +108,21 @@ impl Replica {
         self.raise(&from.totals);
     }
 
+    /// Returns the reply of `from` in the smallest parts.
+    fn parts(&self, from: &Self) -> impl Iterator<Item = CounterDelta> + use<> {
+        from.counters.changes_in_parts(&self.counters.summary(), 0)
+    }
+
+    fn merge_part(&mut self, part: &CounterDelta, from: &Self) {
+        self.counters.merge(part);
+        let mut totals = Table::default();
+        for entry in part {
+            let (writer, sum) = place_of(entry);
+            totals[writer][sum] = from.totals[writer][sum];
+        }
+        self.raise(&totals);
+    }
+
     fn sums(&self) -> [u128; SUMS.len()] {
         read_sums(&self.counters)
     }
@@ -111,6 +138,12 @@ impl Replica {
             self.sums(),
             expected,
             sums_text
+        );
+        let counted = SUMS.iter().zip(expected).filter(|(_, sum)| *sum > 0);
+        compare!(
+            format!("the number of keys of {name}"),
+            self.counters.len(),
+            BTreeSet::from_iter(counted.map(|((key, _), _)| key)).len()
         );
         // These are the two sums of `x` in `SUMS`.
         let [increments, _, decrements, _] = expected;
@@ -135,12 +168,25 @@ impl Replica {
         pulled.pull(peer);
         let subject = || format!("the sums of {name} if it pulled from {peer_name} now");
         compare!(subject(), pulled.sums(), pulled.expected_sums(), sums_text);
+        // Each limited reply has one entry, so the pulls must not repeat any before they have brought all.
+        let mut limited = self.clone();
+        for _ in self.parts(peer) {
+            if let Some(first) = limited.parts(peer).next() {
+                limited.merge_part(&first, peer);
+            }
+        }
+        compare!(
+            format!("the sums of {name} if it pulled from {peer_name} now, one total at a time"),
+            limited.sums(),
+            pulled.expected_sums(),
+            sums_text
+        );
         if self.totals == peer.totals {
             compare!(
                 format!(
                     "the number of totals that {name} would pull from {peer_name}, which has the same"
                 ),
-                peer.counters.changes_since(&self.summary).len(),
+                peer.counters.changes_since(&self.counters.summary()).len(),
                 0
             );
         }
@@ -243,6 +289,19 @@ impl Ring {
     }
 }
 
+/// Returns the writer of an entry, and its position in [`SUMS`].
+fn place_of(entry: CounterEntry<'_>) -> (usize, usize) {
+    let node = usize::from(entry.node() != NAMES[0]);
+    let has_restarted = entry.generation() != Generation([1; 16]);
+    let sum = SUMS
+        .iter()
+        .position(|it| *it == (entry.key(), entry.direction()));
+    (
+        if has_restarted { RESTARTED } else { node },
+        sum.expect("only these are counted"),
+    )
+}
+
 fn read_sums(counters: &PnCounters) -> [u128; SUMS.len()] {
     SUMS.map(|(key, direction)| counters.sum(key, direction))
 }
@@ -288,7 +347,8 @@ impl Pair for Ring {
 
     const NAME: &str = "counter/deltas";
     const STATEMENT: &str = "A replica reads the sum of the greatest totals that have reached it. \
-        Whatever deltas were lost, one pull brings it all totals of its peer, and nothing if the two agree.";
+        Whatever deltas were lost, one pull brings it all totals of its peer, and nothing if the two agree. \
+        Pulls that are limited to one total bring them all too.";
     const WITNESS: (&str, &str) = (
         "count_behind_a_lost_one",
         "A replica has a later count of a writer, and lacks an earlier one.",
@@ -299,10 +359,11 @@ impl Pair for Ring {
         seed: |reuses_generation| *reuses_generation = true,
     }];
     const SETUPS: &[&str] = &["with one count at two replicas"];
-    const KINDS: &[&str] = &["count", "pull", "restart"];
+    const KINDS: &[&str] = &["count", "pull", "pull_part", "restart"];
     const STEPS: u8 = 4;
     const RESTRICTIONS: &[&str] = &[
         "the changes that a replica sends arrive at once or never",
+        "of a reply in parts, all parts arrive or only one of the first two",
         "replica b only increments one key and its changes always arrive, and c never counts",
         "counts pass only from a to b, from b to c, and from c to a",
         "only replica a restarts, and only once, with an empty disk or a backup of its first count",
@@ -340,7 +401,16 @@ impl Pair for Ring {
             push: Push::Delivered,
         });
         // Each replica pulls only from its predecessor in the ring.
-        actions.extend([(0, 1), (1, 2), (2, 0)].map(|(from, to)| Action::Pull { from, to }));
+        for (from, to) in [(0, 1), (1, 2), (2, 0)] {
+            actions.push(Action::Pull { from, to });
+            if self.replicas[to]
+                .parts(&self.replicas[from])
+                .nth(1)
+                .is_some()
+            {
+                actions.extend([0, 1].map(|part| Action::PullPart { from, to, part }));
+            }
+        }
         if self.backup.is_some() {
             actions.extend([false, true].map(|has_backup| Action::Restart { has_backup }));
         }
@@ -351,6 +421,7 @@ impl Pair for Ring {
         match action {
             Action::Count { .. } => "count",
             Action::Pull { .. } => "pull",
+            Action::PullPart { .. } => "pull_part",
             Action::Restart { .. } => "restart",
         }
     }
@@ -372,12 +443,22 @@ impl Pair for Ring {
                 let sender = self.replicas[from].clone();
                 self.replicas[to].pull(&sender);
             }
+            Action::PullPart { from, to, part } => {
+                story::at_once(MarkKind::Message, &NAMES[to], &NAMES[from], &"summary");
+                story::at_once(
+                    MarkKind::Answer,
+                    &NAMES[from],
+                    &NAMES[to],
+                    &"one missing total",
+                );
+                let sender = self.replicas[from].clone();
+                let part = self.replicas[to].parts(&sender).nth(part);
+                self.replicas[to].merge_part(&part.expect("it was offered"), &sender);
+            }
             Action::Restart { has_backup } => self.restart(has_backup),
         }
         for (node, name) in NAMES.iter().enumerate() {
-            let replica = &mut self.replicas[node];
-            replica.summary = replica.counters.summary();
-            replica.check_reads(name)?;
+            self.replicas[node].check_reads(name)?;
             let peer = (node + NAMES.len() - 1) % NAMES.len();
             self.replicas[node].check_pull(name, &self.replicas[peer], NAMES[peer])?;
         }
@@ -408,6 +489,13 @@ impl Pair for Ring {
                 format!("{} {verb} {key} by {amount}{changes}", NAMES[node])
             }
             Action::Pull { from, to } => format!("{} pulls from {}", NAMES[to], NAMES[from]),
+            Action::PullPart { from, to, part } => {
+                let part = ["first", "second"][part];
+                format!(
+                    "{} pulls from {}, and merges only the {part} part",
+                    NAMES[to], NAMES[from]
+                )
+            }
             Action::Restart { has_backup: true } => "a restarts from its backup".to_owned(),
             Action::Restart { has_backup: false } => "a loses its disk and restarts".to_owned(),
         }

@@ -53,7 +53,7 @@ const READS: &str =
 const CRDT: &str =
     "Checks the current core as a CRDT, whose updates arrive in any order and more than once.";
 const NETWORK: &str = "Checks the current core on a network with handshakes and heartbeats, while a node loses its disk.";
-const PLAIN: &str = "Checks the current core's plain type: three `PnCounters` count, lose deltas, pull and restart.";
+const PLAIN: &str = "Checks the current core's plain type: three `PnCounters` count, lose deltas and parts of replies, pull and restart.";
 
 #[inline]
 fn models() -> Vec<Box<dyn Subject>> {

@@ -48,7 +48,7 @@ impl Format {
         self.read(&self.write(value)?)
     }
 
-    fn write(self, value: &impl Serialize) -> Result<Vec<u8>, Box<dyn Error>> {
+    pub fn write(self, value: &impl Serialize) -> Result<Vec<u8>, Box<dyn Error>> {
         Ok(match self {
             Self::Json => serde_json::to_vec(value)?,
             Self::JavaScript => serde_json::to_vec(&rounded(serde_json::to_value(value)?))?,

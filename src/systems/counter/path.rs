@@ -78,6 +78,7 @@ pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
         length if length != one.len() => false,
         8..=16 => ends_agree::<8>(one, other),
         17..=32 => ends_agree::<16>(one, other),
+        33..=64 => ends_agree::<32>(one, other),
         4..8 => ends_agree::<4>(one, other),
         _ => {
             std::hint::cold_path();

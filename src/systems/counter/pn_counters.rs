@@ -7,28 +7,39 @@
 mod clock;
 mod conversion;
 mod delta;
+mod equality;
+mod group;
 mod handle;
+mod index;
 mod key_map;
-mod probe_map;
-mod stored;
+mod maxima;
+mod packed;
+mod parts;
+mod ranges;
+mod saved;
 mod sub_counter;
 mod summary;
+mod wire;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::{iter, mem};
 
 use clock::Clock;
 pub use conversion::{EntryError, UnsupportedKeyError};
 pub use delta::{CounterDelta, CounterEntries, CounterEntry};
-use delta::{Entry, Group, Writer, sorted};
+use group::{Group, SenderId, Writer};
 pub use handle::CounterHandle;
 use key_map::{KeyId, KeyMap};
-use smol_str::SmolStr;
-pub use stored::{RestartError, SavedCounters};
+use maxima::Maxima;
+use ranges::Name;
+pub use saved::{RestartError, SavedCounters};
 use sub_counter::{Slot, SubCounter, SubCounters, join};
 pub use summary::CounterSummary;
 
 use crate::keys::saturate;
 use crate::path::KeyHasher;
+use crate::transfer::Version;
 use crate::{Direction, Generation};
 
 /// A map of generation-keyed PN-counters, which replicas change independently and then merge.
@@ -58,6 +69,7 @@ use crate::{Direction, Generation};
 /// |---|---|
 /// | reliable | [`take_changes`](Self::take_changes) to every peer |
 /// | lossy | a [`summary`](Self::summary) now and then, which the peer answers with [`changes_since`](Self::changes_since) |
+/// | lossy, with small messages | the same, answered with [`changes_in_parts`](Self::changes_in_parts) |
 ///
 /// # Saving
 ///
@@ -66,35 +78,40 @@ use crate::{Direction, Generation};
 /// a model checker can branch: count in either the clone or its original.
 ///
 /// Two replicas are equal if they have the same writer, the same sub-counters and the same
-/// [changes](Self::take_changes). To test for convergence, compare their snapshots.
+/// [changes](Self::take_changes), and know the same about the counts that they have missed. They then behave alike. To test for convergence, compare their snapshots.
 #[derive(Clone)]
 pub struct PnCounters {
     counters: KeyMap,
     /// The writers in the order of their ids, beginning with this replica's.
     writers: Vec<KnownWriter>,
-    /// The ids of the other writers. A tree has no slow case that a peer could choose.
-    others: BTreeMap<Writer, WriterId>,
+    /// A tree has no slow case that a peer could choose.
+    ids: BTreeMap<Writer, WriterId>,
     /// The sub-counters that have changed since the last delta.
     changed: Vec<SubCounterId>,
+    /// The last entry of each peer's reply in parts, until the counts of its writer are complete.
+    cursors: BTreeMap<SenderId, (Writer, Name)>,
 }
 
-/// Everything that a read or an increment needs, so that either waits for memory only once. The arrays are indexed by
-/// [`Direction`].
-#[derive(Clone)]
-#[repr(C)]
+/// The state of a key, beside the sub-counters of other writers. The arrays are indexed by [`Direction`].
+#[derive(Clone, Default)]
 struct Counter {
     /// The sums over all writers, so that a read need not visit them.
     sums: [u128; 2],
-    own: [SubCounter; 2],
+    /// The sub-counters of this replica's writer.
+    own: [Version; 2],
 }
 
 #[derive(Clone)]
 struct KnownWriter {
     writer: Writer,
     clock: Clock,
-    /// This is empty for the replica's own writer.
+    /// This is empty for the replica's own writer, whose sub-counters are in the [`Counter`]s.
     sub_counters: SubCounters,
+    maxima: Maxima,
 }
+
+/// The number of entries that a merge looks up together.
+const BATCH: usize = 32;
 
 type WriterId = u32;
 
@@ -117,7 +134,8 @@ struct SubCounterId {
 pub struct OverflowError;
 
 impl PnCounters {
-    /// Creates an empty replica. `node` must never have used `generation` before, so draw it at random.
+    /// Creates an empty replica. `node` must never have used `generation` before, so draw it at random, for example
+    /// with `Generation::random` of the feature `random`.
     ///
     /// In a delta, the slashes and percent signs of `node` are escaped.
     pub fn new(node: &str, generation: Generation) -> Self {
@@ -129,9 +147,10 @@ impl PnCounters {
         let hasher = KeyHasher::new(u128::from_le_bytes(writer.generation.0));
         Self {
             counters: KeyMap::new(hasher),
+            ids: BTreeMap::from([(writer.clone(), OWN)]),
             writers: vec![KnownWriter::new(writer)],
-            others: BTreeMap::new(),
             changed: Vec::new(),
+            cursors: BTreeMap::new(),
         }
     }
 
@@ -165,32 +184,32 @@ impl PnCounters {
             std::hint::cold_path();
             return Ok(self.value(key));
         }
-        let place = self.counters.place_or_insert(key, || key.into());
-        self.add(place, direction, amount)
+        let key = self.counters.id_or_insert(key);
+        self.add(key, direction, amount)
     }
 
     /// Adds a positive amount to this replica's own sub-counter.
     #[inline(always)]
-    fn add(
-        &mut self,
-        place: usize,
-        direction: Direction,
-        amount: u64,
-    ) -> Result<u64, OverflowError> {
-        let counter = self.counters.at_mut(place);
+    fn add(&mut self, key: KeyId, direction: Direction, amount: u64) -> Result<u64, OverflowError> {
+        let (counter, is_changed) = self.counters.counter_mut(key);
         let sum = u64::try_from(counter.sums[direction as usize]).ok();
         let sum = sum.and_then(|sum| sum.checked_add(amount));
         counter.sums[direction as usize] = sum.ok_or(OverflowError)?.into();
+        let value = counter.value();
+        let KnownWriter { clock, maxima, .. } = &mut self.writers[OWN as usize];
+        let priority = clock.advance(amount);
         let own = &mut counter.own[direction as usize];
-        own.version.total += amount;
-        own.version.priority = self.writers[OWN as usize].clock.advance(amount);
-        if own.mark() {
+        own.total += amount;
+        own.priority = priority;
+        let position = Slot::new(key, direction).0;
+        maxima.raise(position, priority);
+        if !mem::replace(&mut is_changed[direction as usize], true) {
             self.changed.push(SubCounterId {
                 writer: OWN,
-                position: own.slot.0,
+                position,
             });
         }
-        Ok(counter.value())
+        Ok(value)
     }
 
     /// Returns all increments minus all decrements, clamped to the range of `u64` as on a node. O(1).
@@ -218,53 +237,101 @@ impl PnCounters {
         counter.map_or(0, |counter| counter.sums[direction as usize])
     }
 
-    /// Returns the keys in ascending order, and their values. O(n log n) after a new key, and otherwise O(n).
+    /// Returns the number of keys that any writer has counted, even if their value is 0. O(1).
+    pub const fn len(&self) -> usize {
+        self.counters.len()
+    }
+
+    /// Returns whether no key has been counted.
+    pub const fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Returns the keys in ascending order, and their values. O(n), and O(k log k) for k new keys since the last call.
     pub fn iter(&self) -> impl Iterator<Item = (&str, u64)> {
-        let rows = self.counters.ascending();
-        rows.map(|row| (row.key.as_str(), row.value.value()))
+        let keys = self.counters.ascending().iter();
+        keys.map(|&key| (self.counters.key(key), self.counters.counter(key).value()))
     }
 
     /// Keeps the greater copy of each sub-counter. O(1) for each entry of `delta`, and O(log w) for each of its writers,
     /// among the w that are known.
     ///
-    /// Merging is commutative, associative and idempotent, so deltas may arrive in any order and any number of times.
+    /// Deltas may arrive in any order and any number of times: the resulting counts are the same.
     pub fn merge(&mut self, delta: &CounterDelta) {
-        for Group { writer, entries } in delta.groups() {
-            let writer = self.writer_id(writer).unwrap_or_else(|| self.admit(writer));
-            let KnownWriter {
-                clock,
-                sub_counters,
-                ..
-            } = &mut self.writers[writer as usize];
-            clock.remember_prefix();
-            if writer != OWN {
-                sub_counters.reserve(entries.len());
+        for group in &delta.0 {
+            let writer = self.admit(&group.writer, group.entries.len());
+            let before = self.writers[writer as usize].clock.complete_prefix();
+            self.merge_entries(writer, group);
+            let clock = &mut self.writers[writer as usize].clock;
+            clock.finish_merge(before, &group.covers);
+            if let Some(sender) = group.sender {
+                let (key, direction) = group.name(group.entries.last().expect("no group is empty"));
+                let cursor = (group.writer.clone(), (key.into(), direction));
+                self.cursors.insert(sender, cursor);
             }
-            for entry in entries {
-                let place = self
+            if clock.complete_prefix().is_some() && !self.cursors.is_empty() {
+                self.cursors.retain(|_, cursor| cursor.0 != group.writer);
+            }
+        }
+    }
+
+    /// Takes each step for a batch of entries before the next step. In such short loops, the processor waits for the
+    /// memory of many entries at once.
+    fn merge_entries(&mut self, writer: WriterId, group: &Group) {
+        self.counters.reserve(group.entries.len());
+        for entries in group.entries.chunks(BATCH) {
+            let mut keys = [0; BATCH];
+            for (key, entry) in keys.iter_mut().zip(entries) {
+                *key = self
                     .counters
-                    .place_or_insert(&entry.key, || entry.key.clone());
-                let Counter { sums, own } = self.counters.at_mut(place);
-                let slot = own[entry.direction as usize].slot;
-                let (position, known) = if writer == OWN {
-                    (slot.0, &mut own[entry.direction as usize])
-                } else {
-                    let position = sub_counters
-                        .position(slot)
-                        .unwrap_or_else(|| sub_counters.insert(slot));
-                    (position, &mut sub_counters.list[position as usize])
-                };
-                let joined = join(known.version, entry.version());
-                if joined != known.version {
-                    let increase = joined.total - known.version.total;
-                    sums[entry.direction as usize] += u128::from(increase);
-                    clock.observe(increase, joined.priority);
-                    known.version = joined;
-                    if known.mark() {
-                        self.changed.push(SubCounterId { writer, position });
-                    }
+                    .guess(group.key_bytes(entry))
+                    .unwrap_or(KeyId::MAX);
+            }
+            for (key, entry) in keys.iter_mut().zip(entries) {
+                if !self.counters.is_id_of(*key, group.key_bytes(entry)) {
+                    std::hint::cold_path();
+                    *key = self.counters.id_or_insert(group.name(entry).0);
                 }
             }
+            let slots = iter::zip(&keys, entries).map(|(&key, it)| Slot::new(key, it.direction()));
+            let mut positions = [0; BATCH];
+            let listed = &mut self.writers[writer as usize].sub_counters;
+            for (position, slot) in positions.iter_mut().zip(slots.clone()) {
+                *position = if writer == OWN {
+                    slot.0
+                } else {
+                    listed.position_or_insert(slot)
+                };
+            }
+            for ((&position, slot), entry) in positions.iter().zip(slots).zip(entries) {
+                self.merge_version(SubCounterId { writer, position }, slot, entry.version);
+            }
+        }
+    }
+
+    /// Keeps the greater copy of one sub-counter.
+    #[inline(always)]
+    fn merge_version(&mut self, id: SubCounterId, slot: Slot, version: Version) {
+        let known = &mut self.writers[id.writer as usize];
+        let direction = slot.direction() as usize;
+        let (counter, is_own_changed) = self.counters.counter_mut(slot.key());
+        let (kept, is_changed) = if id.writer == OWN {
+            (&mut counter.own[direction], &mut is_own_changed[direction])
+        } else {
+            let listed = &mut known.sub_counters.list[id.position as usize];
+            (&mut listed.version, &mut listed.is_changed)
+        };
+        let joined = join(*kept, version);
+        if joined == *kept {
+            return;
+        }
+        let increase = joined.total - kept.total;
+        *kept = joined;
+        counter.sums[direction] += u128::from(increase);
+        known.clock.observe(increase, joined.priority);
+        known.maxima.raise(id.position, joined.priority);
+        if !mem::replace(is_changed, true) {
+            self.changed.push(id);
         }
     }
 
@@ -274,140 +341,125 @@ impl PnCounters {
     /// that is new or has missed a delta catches up with a [summary](Self::summary).
     #[must_use = "the next delta will not repeat these changes"]
     pub fn take_changes(&mut self) -> CounterDelta {
-        let mut changed = std::mem::take(&mut self.changed);
-        let delta = self.delta(&mut changed);
+        let mut changed = mem::take(&mut self.changed);
+        changed.sort_unstable_by_key(|id| id.writer);
+        let groups = changed
+            .chunk_by_mut(|a, b| a.writer == b.writer)
+            .map(|ids| {
+                self.counters.sort(ids, |&id| self.sub_counter(id).slot);
+                self.group(ids[0].writer, ids.iter().map(|&id| self.sub_counter(id)))
+            });
+        let mut groups = Vec::from_iter(groups);
+        groups.sort_by(|a, b| a.writer.cmp(&b.writer));
         self.changed = changed;
         self.forget_changes();
-        delta
-    }
-
-    /// Returns all sub-counters. O(n log n), and O(n) if none is new since the last call.
-    pub fn snapshot(&self) -> CounterDelta {
-        CounterDelta::new(self.select(|_| true, SmolStr::clone))
-    }
-
-    /// Returns the wanted sub-counters in the order of a delta, with the keys that `key` copies or borrows.
-    fn select<'a, K>(
-        &'a self,
-        is_wanted: impl Fn(&SubCounter) -> bool,
-        key: impl Fn(&'a SmolStr) -> K,
-    ) -> Vec<Group<K>> {
-        sorted(self.writer_ids().map(|id| {
-            let KnownWriter {
-                writer,
-                sub_counters,
-                ..
-            } = &self.writers[id as usize];
-            let mut entries = Vec::with_capacity(sub_counters.list.len());
-            let add = |it: &SubCounter| {
-                if it.is_written() && is_wanted(it) {
-                    let key = key(&self.counters.row(it.slot.key()).key);
-                    entries.push(Entry::new(key, it.slot.direction(), it.version));
-                }
-            };
-            match id {
-                OWN => self
-                    .counters
-                    .ascending()
-                    .flat_map(|row| &row.value.own)
-                    .for_each(add),
-                _ => sub_counters.ascending(&self.counters).for_each(add),
-            }
-            let writer = writer.clone();
-            Group { writer, entries }
-        }))
-    }
-
-    /// Returns the delta of some sub-counters, in a time that does not depend on the others.
-    fn delta(&self, ids: &mut [SubCounterId]) -> CounterDelta {
-        ids.sort_unstable_by_key(|id| id.writer);
-        CounterDelta::new(sorted(ids.chunk_by_mut(|a, b| a.writer == b.writer).map(
-            |ids| {
-                self.counters.sort(ids, |&id| self.sub_counter(id).slot);
-                let entries = ids.iter().map(|&id| {
-                    let SubCounter { slot, version, .. } = *self.sub_counter(id);
-                    Entry::new(
-                        self.counters.row(slot.key()).key.clone(),
-                        slot.direction(),
-                        version,
-                    )
-                });
-                Group {
-                    writer: self.writers[ids[0].writer as usize].writer.clone(),
-                    entries: entries.collect(),
-                }
-            },
-        )))
-    }
-
-    #[inline]
-    fn sub_counter(&self, SubCounterId { writer, position }: SubCounterId) -> &SubCounter {
-        let slot = Slot(position);
-        match writer {
-            OWN => &self.counters.row(slot.key()).value.own[slot.direction() as usize],
-            _ => &self.writers[writer as usize].sub_counters.list[position as usize],
-        }
-    }
-
-    /// Returns a writer's sub-counters with their ids, in no particular order.
-    fn sub_counters(&self, writer: WriterId) -> impl Iterator<Item = (SubCounterId, &SubCounter)> {
-        let rows = self
-            .counters
-            .rows()
-            .take(if writer == OWN { usize::MAX } else { 0 });
-        let own = rows
-            .flat_map(|row| &row.value.own)
-            .map(|it| (it.slot.0, it));
-        let listed = (0..).zip(&self.writers[writer as usize].sub_counters.list);
-        let written = own.chain(listed).filter(|(_, it)| it.is_written());
-        written.map(move |(position, it)| (SubCounterId { writer, position }, it))
+        CounterDelta(groups)
     }
 
     fn forget_changes(&mut self) {
         for SubCounterId { writer, position } in self.changed.drain(..) {
             let slot = Slot(position);
-            let sub_counter = match writer {
-                OWN => &mut self.counters.counter_mut(slot.key()).own[slot.direction() as usize],
-                _ => &mut self.writers[writer as usize].sub_counters.list[position as usize],
+            let is_changed = match writer {
+                OWN => &mut self.counters.counter_mut(slot.key()).1[slot.direction() as usize],
+                _ => {
+                    &mut self.writers[writer as usize].sub_counters.list[position as usize]
+                        .is_changed
+                }
             };
-            sub_counter.unmark();
+            *is_changed = false;
         }
     }
 
-    /// Returns this replica's writer, and then the others in ascending order.
+    #[inline(always)]
+    fn sub_counter(&self, SubCounterId { writer, position }: SubCounterId) -> SubCounter {
+        match writer {
+            OWN => self.counters.own(Slot(position)),
+            _ => self.writers[writer as usize].sub_counters.list[position as usize],
+        }
+    }
+
+    /// Returns all sub-counters. O(n log n), and O(n) if none is new since the last call.
+    pub fn snapshot(&self) -> CounterDelta {
+        self.select(|_| true)
+    }
+
+    /// Returns a delta of the wanted sub-counters.
+    fn select(&self, is_wanted: impl Fn(&SubCounter) -> bool) -> CounterDelta {
+        let groups = self.writer_ids().filter_map(|writer| {
+            let mut wanted = self.ascending(writer);
+            wanted.retain(&is_wanted);
+            (!wanted.is_empty()).then(|| self.group(writer, wanted.into_iter()))
+        });
+        CounterDelta(groups.collect())
+    }
+
+    /// Returns the entries for some sorted sub-counters of a writer.
+    fn group(
+        &self,
+        writer: WriterId,
+        sub_counters: impl ExactSizeIterator<Item = SubCounter>,
+    ) -> Group {
+        let name = |slot: Slot| (self.counters.key(slot.key()), slot.direction());
+        let entries = sub_counters.map(|it| (name(it.slot), it.version));
+        Group::new(&self.writers[writer as usize].writer, entries)
+    }
+
+    /// Returns a writer's sub-counters in the order of a delta.
+    fn ascending(&self, writer: WriterId) -> Vec<SubCounter> {
+        if writer != OWN {
+            let listed = &self.writers[writer as usize].sub_counters;
+            return listed.ascending(&self.counters).collect();
+        }
+        let mut own = Vec::with_capacity(self.len());
+        for &key in self.counters.ascending() {
+            let both =
+                [Direction::Incr, Direction::Decr].map(|it| self.counters.own(Slot::new(key, it)));
+            own.extend(both.into_iter().filter(SubCounter::is_written));
+        }
+        own
+    }
+
+    /// Returns a writer's sub-counters at some positions, which need not all be in use.
+    fn sub_counters(
+        &self,
+        writer: WriterId,
+        positions: Range<usize>,
+    ) -> impl Iterator<Item = SubCounter> {
+        let listed = &self.writers[writer as usize].sub_counters.list;
+        let len = if writer == OWN {
+            2 * self.len()
+        } else {
+            listed.len()
+        };
+        let all = (positions.start..positions.end.min(len)).map(move |position| match writer {
+            OWN => self.counters.own(Slot(position as u32)),
+            _ => listed[position],
+        });
+        all.filter(SubCounter::is_written)
+    }
+
+    /// Returns the ids in ascending order of their writers.
     fn writer_ids(&self) -> impl Iterator<Item = WriterId> {
-        [OWN].into_iter().chain(self.others.values().copied())
+        self.ids.values().copied()
     }
 
-    fn writer_id(&self, writer: &Writer) -> Option<WriterId> {
-        if *writer == self.writers[OWN as usize].writer {
-            return Some(OWN);
+    /// Returns the id of a writer, which may be new, and makes room for `len` of its sub-counters.
+    fn admit(&mut self, writer: &Writer, len: usize) -> WriterId {
+        let id = self.ids.get(writer).copied().unwrap_or_else(|| {
+            let id =
+                WriterId::try_from(self.writers.len()).expect("there are at most 2^32 writers");
+            self.ids.insert(writer.clone(), id);
+            self.writers.push(KnownWriter::new(writer.clone()));
+            id
+        });
+        if id != OWN {
+            self.writers[id as usize].sub_counters.reserve(len);
         }
-        self.others.get(writer).copied()
-    }
-
-    fn admit(&mut self, writer: &Writer) -> WriterId {
-        let id = WriterId::try_from(self.writers.len()).expect("there are at most 2^32 writers");
-        self.others.insert(writer.clone(), id);
-        self.writers.push(KnownWriter::new(writer.clone()));
         id
     }
 }
 
 impl Counter {
-    fn new(id: KeyId) -> Self {
-        let slots = [Direction::Incr, Direction::Decr].map(|it| Slot::new(id, it));
-        Self {
-            sums: [0; 2],
-            own: slots.map(SubCounter::new),
-        }
-    }
-
-    #[inline]
-    const fn id(&self) -> KeyId {
-        self.own[0].slot.key()
-    }
-
     #[inline]
     fn value(&self) -> u64 {
         let [increments, decrements] = self.sums;
@@ -421,6 +473,7 @@ impl KnownWriter {
             writer,
             clock: Clock::new(),
             sub_counters: SubCounters::default(),
+            maxima: Maxima::default(),
         }
     }
 }

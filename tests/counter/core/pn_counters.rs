@@ -23,7 +23,7 @@ const KEYS: [&str; 9] = [
     "k",
     "k/a",
     "",
-    "a key that is too long to be stored inline, grün",
+    "a key that is too long for the row of its counter to have a copy of it, grün",
     "/k",
     "k/",
     "k//a",
@@ -52,8 +52,8 @@ enum Step {
     TakeChanges,
     Snapshot,
     Summarize,
-    /// Answers any earlier summary.
-    Reply(Index),
+    /// Answers any earlier summary, in parts of this size.
+    Reply(Index, usize),
     /// Merges any earlier delta, without one key.
     Merge(Index, Option<usize>),
     LoseDisk,
@@ -72,7 +72,7 @@ fn steps() -> impl Strategy<Value = Vec<(usize, Step)>> {
         3 => Just(Step::TakeChanges),
         1 => Just(Step::Snapshot),
         2 => Just(Step::Summarize),
-        2 => any::<Index>().prop_map(Step::Reply),
+        3 => (any::<Index>(), 0..300_usize).prop_map(|(index, bytes)| Step::Reply(index, bytes)),
         6 => merge.prop_map(|(index, without)| Step::Merge(index, without)),
         1 => Just(Step::LoseDisk),
         1 => Just(Step::Save),
@@ -197,12 +197,16 @@ proptest! {
                 }
                 Step::Snapshot => network.push((counters.snapshot(), twin.known.clone())),
                 Step::Summarize => summaries.push((assert_round_trip(&counters.summary()), twin.known.clone())),
-                Step::Reply(index) => {
+                Step::Reply(index, bytes) => {
                     let (summary, known) = index.get(&summaries);
                     let delta = counters.changes_since(summary);
                     let operations = twin.operations(&delta);
                     prop_assert!(twin.known.difference(known).all(|lacking| operations.contains(lacking)));
+                    let parts = Vec::from_iter(counters.changes_in_parts(summary, bytes));
+                    prop_assert_eq!(parts.iter().map(CounterDelta::len).sum::<usize>(), delta.len());
+                    prop_assert!(CounterDelta::from_iter(parts.iter().flatten()).iter().eq(&delta));
                     network.push((delta, operations));
+                    network.extend(parts.into_iter().map(|part| (part.clone(), twin.operations(&part))));
                 }
                 Step::Merge(index, without) => {
                     let (delta, operations) = index.get(&network);
@@ -227,6 +231,7 @@ proptest! {
                 prop_assert_eq!(counters.sum(key, Direction::Decr), twin.sum(key, true));
             }
             let keys = BTreeSet::from_iter(twin.known.iter().map(|it| it.key));
+            prop_assert_eq!((counters.len(), counters.is_empty()), (keys.len(), keys.is_empty()));
             prop_assert!(counters.iter().eq(keys.into_iter().map(|key| (key, twin.value(key)))));
             prop_assert!(counters.changes_since(&counters.summary()).is_empty());
 
@@ -262,7 +267,7 @@ proptest! {
             let reply = nodes[from].changes_since(&nodes[to].summary());
             _ = nodes[to].take_changes();
             nodes[to].merge(&nodes[from].snapshot());
-            prop_assert_eq!(reply, nodes[to].take_changes());
+            prop_assert!(reply.iter().eq(&nodes[to].take_changes()));
         }
     }
 }
@@ -290,7 +295,14 @@ proptest! {
             assert_loads_as(counters, &saved);
             assert_loads_as(&saved, &saved);
             assert_loads_as(&counters.snapshot(), &counters.snapshot());
-            assert_loads_as(&counters.summary(), &counters.summary());
+            let mut behind = replica("behind", 9);
+            for part in counters.changes_in_parts(&behind.summary(), 0).step_by(2) {
+                assert_loads_as(&part, &part);
+                behind.merge(&part);
+            }
+            for summary in [counters.summary(), behind.summary()] {
+                assert_loads_as(&summary, &summary);
+            }
         }
     }
 }
@@ -619,7 +631,7 @@ fn memory_grows_by_a_constant_for_each_key_and_sub_counter() {
     let delta = theirs.take_changes();
     let for_writer = allocation_counter::measure(|| ours.merge(&delta)).bytes_current / 1_025;
     assert!(
-        for_keys <= 280 && for_writer <= 105,
+        for_keys <= 380 && for_writer <= 75,
         "{for_keys} and {for_writer} bytes"
     );
 }
@@ -723,8 +735,10 @@ fn invalid_stored_form_is_refused() {
 #[test]
 fn fuzz_stored_form() {
     let stored = serde_json::to_vec(&sample()).expect("it serializes");
-    Fuzzer::new([stored]).run(|bytes| {
-        let decoded = serde_json::from_slice::<SavedCounters>(bytes);
+    let packed = postcard::to_vec(&sample()).expect("it serializes");
+    Fuzzer::new([stored, packed]).run(|bytes| {
+        let decoded =
+            serde_json::from_slice::<SavedCounters>(bytes).or_else(|_| postcard::from_bytes(bytes));
         let restarted = decoded.map(|saved| assert_round_trip(&saved).restart(Generation([9; 16])));
         restarted.is_ok()
     });

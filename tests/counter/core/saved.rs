@@ -30,6 +30,7 @@ fn values_of_0_2_0_load() {
     assert_eq!(full.take_changes().len(), 2, "the unsent changes");
 
     // The summaries are those of `full`, of a replica that lags, of `with_gap` and of `empty`.
+    // Their digests cover more than today's, so the first gets the entries of its incomplete writer again.
     let lacking = summaries.map(|it| full.changes_since(&it).len());
-    assert_eq!(lacking, [0, 8, 8, 10]);
+    assert_eq!(lacking, [2, 8, 8, 10]);
 }

@@ -1,9 +1,16 @@
-//! The test of whether a replica has missed any count of a writer.
+//! A replica's knowledge of which counts of a writer it has.
 //!
 //! A writer's *clock* advances by each amount that it counts, on any key, and a count stamps its sub-counter with the
 //! clock as its priority. A replica can therefore compute the clock by adding up the writer's totals. If that gives the
 //! greatest priority that it has seen, it has every count up to that priority, and otherwise it has missed one. The test
 //! needs only the sub-counters, so no lost, filtered or repeated delta and no old file can mislead it.
+//!
+//! The test cannot say which count is missing. A replica that fails it keeps a [`Prefix`] for each range of keys instead,
+//! and each part of a reply raises those of the keys that it [covers](Cover).
+
+use serde::{Deserialize, Serialize};
+
+use super::ranges::Ranges;
 
 /// The clock of a writer that has counted nothing.
 ///
@@ -11,15 +18,67 @@
 /// by this much, so they cannot pass for a clock.
 pub(super) const START: u64 = 1_000_000_000;
 
+/// A priority up to which a replica has every count of a writer.
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
+)]
+#[serde(transparent)]
+pub(super) struct Prefix(#[serde(with = "concord_base::wide")] pub(super) u64);
+
+/// The promise of a delta for a range of keys: a replica with the prefix `since` has the prefix `until` after merging it.
+///
+/// The condition keeps the promise true for any replica, however late the delta arrives. The default promises nothing.
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
+)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Cover {
+    pub(super) since: Prefix,
+    pub(super) until: Prefix,
+}
+
 /// A replica's view of one writer's clock.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Clock {
     /// [`START`] plus all totals, saturating.
     sum: u64,
     /// The greatest priority.
     pub(super) latest: u64,
-    /// An earlier result of [`Self::current_prefix`], which stays true when a later delta is missed.
-    earlier_prefix: Option<u64>,
+    /// The prefixes while a count is missing, and otherwise the default, so that equal counts make equal replicas.
+    pub(super) partial: Ranges<Prefix>,
+}
+
+impl Prefix {
+    /// The prefix of a replica that may lack any count.
+    pub(super) const NONE: Self = Self(0);
+
+    /// Returns whether a replica with this prefix may lack a version.
+    #[inline]
+    pub(super) fn may_lack(self, priority: u64) -> bool {
+        self == Self::NONE || priority > self.0
+    }
+
+    pub(super) fn is_valid(self) -> bool {
+        self == Self::NONE || (START..u64::MAX).contains(&self.0)
+    }
+}
+
+impl Cover {
+    pub(super) fn new(since: Prefix, until: Prefix) -> Self {
+        if since < until {
+            Self { since, until }
+        } else {
+            Self::default()
+        }
+    }
+
+    fn apply(self, prefix: Prefix) -> Prefix {
+        if prefix >= self.since {
+            prefix.max(self.until)
+        } else {
+            prefix
+        }
+    }
 }
 
 impl Clock {
@@ -27,7 +86,7 @@ impl Clock {
         Self {
             sum: START,
             latest: 0,
-            earlier_prefix: None,
+            partial: Ranges::constant(Prefix::NONE),
         }
     }
 
@@ -50,18 +109,29 @@ impl Clock {
     }
 
     /// Returns the greatest priority, if no count up to it is missing.
-    pub(super) fn current_prefix(&self) -> Option<u64> {
+    #[inline]
+    pub(super) fn complete_prefix(&self) -> Option<Prefix> {
         // A saturated clock no longer tells counts apart.
-        (self.sum == self.latest && self.sum < u64::MAX).then_some(self.sum)
+        (self.sum == self.latest && self.sum < u64::MAX).then_some(Prefix(self.sum))
     }
 
-    /// Returns a priority up to which no count is missing.
-    pub(super) fn prefix(&self) -> Option<u64> {
-        self.current_prefix().or(self.earlier_prefix)
+    pub(super) fn prefixes(&self) -> Ranges<Prefix> {
+        let complete = self.complete_prefix().map(Ranges::constant);
+        complete.unwrap_or_else(|| self.partial.clone())
     }
 
-    /// Must precede a merge, which may skip counts.
-    pub(super) fn remember_prefix(&mut self) {
-        self.earlier_prefix = self.prefix();
+    /// Must follow a merge, which may have skipped counts. `before` is the [`Self::complete_prefix`] that preceded it.
+    #[inline]
+    pub(super) fn finish_merge(&mut self, before: Option<Prefix>, covers: &Ranges<Cover>) {
+        if self.complete_prefix().is_some() {
+            self.partial = Ranges::default();
+            return;
+        }
+        if let Some(prefix) = before {
+            self.partial = Ranges::constant(prefix);
+        }
+        if !covers.is_default() {
+            self.partial = covers.zip(&self.partial, Cover::apply);
+        }
     }
 }

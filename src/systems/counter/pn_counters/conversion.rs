@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use super::delta::{CounterDelta, CounterEntry, Entry, Writer};
+use super::delta::{CounterDelta, CounterEntry};
+use super::group::{Group, Writer};
+use super::ranges::Name;
 use crate::keys::{parse_prefix, prefix_of, push_prefix, push_writer};
 use crate::path::is_normal;
 use crate::transfer::actions::is_tag;
@@ -46,10 +48,10 @@ impl TryFrom<&CounterDelta> for Entries {
     }
 }
 
-fn store_entry(CounterEntry { writer, entry }: CounterEntry<'_>) -> (String, Version) {
+fn store_entry(entry: CounterEntry<'_>) -> (String, Version) {
     let mut key = String::new();
-    push_prefix(entry.direction, &entry.key, &mut key);
-    push_writer(&writer.node, &writer.generation, &mut key);
+    push_prefix(entry.direction(), entry.key(), &mut key);
+    push_writer(entry.node(), &entry.generation(), &mut key);
     (key, entry.version())
 }
 
@@ -60,27 +62,39 @@ impl TryFrom<&Entries> for CounterDelta {
         // The counts of actions are sub-counters, so a delta needs no tags.
         let mut parsed = Vec::with_capacity(entries.len());
         for (key, version) in entries.iter().filter(|(key, _)| !is_tag(key)) {
-            let entry = parse_entry(key, version);
-            parsed.push(entry.ok_or_else(|| EntryError { key: key.into() })?);
+            let (writer, name) = parse_key(key).ok_or_else(|| EntryError { key: key.into() })?;
+            if version != Version::default() {
+                parsed.push((writer, name, version));
+            }
         }
-        let written = parsed.iter().filter(|(_, entry)| entry.is_written());
-        Ok(written
-            .map(|(writer, entry)| CounterEntry { writer, entry })
-            .collect())
+        parsed.sort();
+        let groups = parsed
+            .chunk_by(|a, b| a.0 == b.0)
+            .map(|entries| Group::new(&entries[0].0, entries.iter().map(|it| (it.1, it.2))));
+        Ok(Self(groups.collect()))
     }
 }
 
-fn parse_entry(store_key: &str, version: Version) -> Option<(Writer, Entry)> {
+fn parse_key(store_key: &str) -> Option<(Writer, Name<&str>)> {
     let prefix = prefix_of(store_key)?;
     let (direction, key) = parse_prefix(prefix)?;
-    let writer = Writer::parse(&store_key[prefix.len()..])?;
-    Some((writer, Entry::new(key.into(), direction, version)))
+    let writer = Writer::parse(&store_key[prefix.len()..]).ok()?;
+    Some((writer, (key, direction)))
 }
 
-/// Shows the entries in the notation of nodes, with each version as `TOTAL@PRIORITY`.
+/// Shows the entries in the notation of nodes, with each version as `TOTAL@PRIORITY`, and then what a reply covers.
 impl fmt::Debug for CounterDelta {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Entries::from_iter(self.iter().map(store_entry)).fmt(f)
+        Entries::from_iter(self.iter().map(store_entry)).fmt(f)?;
+        for group in &self.0 {
+            if !group.covers.is_default() {
+                write!(f, " covering {:?} of {:?}", group.covers, group.writer)?;
+            }
+            if let Some(sender) = group.sender {
+                write!(f, " from {sender}")?;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -1,14 +1,9 @@
 //! The message between replicas of [`PnCounters`](crate::PnCounters).
 
-use std::{fmt, iter, ptr, slice};
+use std::{fmt, ptr, slice};
 
-use concord_merkle::key::escape;
-use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use smol_str::SmolStr;
-
-use super::sub_counter::join;
-use crate::keys::push_writer;
+use super::group::{Entry, Group, Writer};
+use super::ranges::Name;
 use crate::transfer::Version;
 use crate::{Direction, Generation};
 
@@ -32,6 +27,10 @@ use crate::{Direction, Generation};
 /// # Ok::<(), concord_counter::OverflowError>(())
 /// ```
 ///
+/// A reply to a [summary](crate::CounterSummary) also says which ranges of keys it covers, so that the next summary can
+/// ask for only the rest. A selection of consecutive entries keeps its share of them. Its range is bounded by the shortest
+/// texts that separate its first and last key from their neighbors. `==` compares these ranges too.
+///
 /// A delta converts to and from the [`Entries`](crate::transfer::Entries) that nodes exchange. A node's counter `/likes`
 /// is the key `likes`. The conversion fails for a key that is not such a path, so it never merges or drops keys:
 ///
@@ -53,66 +52,35 @@ use crate::{Direction, Generation};
 /// assert_eq!(Entries::try_from(&counters.snapshot()).unwrap_err().key, "/likes");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize)]
-#[serde(transparent)]
-pub struct CounterDelta(Vec<Group>);
-
-/// The entries of one writer, so that a merge looks it up only once. In a delta, groups and entries are sorted, and no
-/// group is empty.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, bound(deserialize = "K: From<String>"))]
-pub(super) struct Group<K = SmolStr> {
-    pub(super) writer: Writer,
-    pub(super) entries: Vec<Entry<K>>,
-}
-
-/// A node and its generation. It is spelled like the last two segments of a store key (CTR-3).
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Writer {
-    pub(super) node: SmolStr,
-    pub(super) generation: Generation,
-}
-
-/// The state of one sub-counter of a writer.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, bound(deserialize = "K: From<String>"))]
-pub(super) struct Entry<K = SmolStr> {
-    #[serde(deserialize_with = "key_of_any_length")]
-    pub(super) key: K,
-    pub(super) direction: Direction,
-    #[serde(with = "concord_base::wide")]
-    total: u64,
-    /// A node keeps the version with the higher priority, so a replica must relay it with the total (CTR-22).
-    #[serde(with = "concord_base::wide")]
-    priority: u64,
-}
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct CounterDelta(pub(super) Vec<Group>);
 
 /// One sub-counter in a [`CounterDelta`]: all that one generation of a node has added to a key, or subtracted from it.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub struct CounterEntry<'a> {
-    pub(super) writer: &'a Writer,
-    pub(super) entry: &'a Entry,
+    group: &'a Group,
+    entry: &'a Entry,
 }
 
 /// The iterator of [`CounterDelta::iter`].
 #[derive(Clone)]
 pub struct CounterEntries<'a> {
     groups: slice::Iter<'a, Group>,
-    current: Option<(&'a Writer, slice::Iter<'a, Entry>)>,
-}
-
-/// Puts groups of distinct writers, each with sorted entries, into the form of a delta.
-#[inline]
-pub(super) fn sorted<K>(groups: impl Iterator<Item = Group<K>>) -> Vec<Group<K>> {
-    let mut groups = Vec::from_iter(groups.filter(|group| !group.entries.is_empty()));
-    groups.sort_by(|a, b| a.writer.cmp(&b.writer));
-    groups
+    current: Option<(&'a Group, slice::Iter<'a, Entry>)>,
 }
 
 impl CounterDelta {
-    /// Creates a delta from [`sorted`] groups.
-    pub(super) const fn new(groups: Vec<Group>) -> Self {
-        Self(groups)
+    /// Returns the union of groups whose entries are sorted.
+    pub(super) fn union(mut groups: Vec<Group>) -> Self {
+        if groups.is_sorted_by(|a, b| a.writer < b.writer) {
+            return Self(groups);
+        }
+        groups.sort_by(|a, b| a.writer.cmp(&b.writer));
+        let of_each_writer = groups.chunk_by(|a, b| a.writer == b.writer);
+        Self(Vec::from_iter(of_each_writer.map(|groups| match groups {
+            [only] => only.clone(),
+            _ => Group::union(groups),
+        })))
     }
 
     /// Returns the number of sub-counters. O(w) for w writers.
@@ -135,19 +103,7 @@ impl CounterDelta {
 
     /// Keeps only the sub-counters for which `keep` returns true. O(n).
     pub fn retain(&mut self, mut keep: impl FnMut(CounterEntry<'_>) -> bool) {
-        self.0.retain_mut(|Group { writer, entries }| {
-            entries.retain(|entry| keep(CounterEntry { writer, entry }));
-            !entries.is_empty()
-        });
-    }
-
-    pub(super) fn groups(&self) -> &[Group] {
-        &self.0
-    }
-
-    pub(super) fn group(&self, writer: &Writer) -> Option<&Group> {
-        let position = self.0.binary_search_by(|it| it.writer.cmp(writer)).ok()?;
-        Some(&self.0[position])
+        *self = self.iter().filter(|entry| keep(*entry)).collect();
     }
 }
 
@@ -166,13 +122,13 @@ impl<'a> Iterator for CounterEntries<'a> {
     #[inline]
     fn next(&mut self) -> Option<CounterEntry<'a>> {
         loop {
-            if let Some((writer, entries)) = &mut self.current
+            if let Some((group, entries)) = &mut self.current
                 && let Some(entry) = entries.next()
             {
-                return Some(CounterEntry { writer, entry });
+                return Some(CounterEntry { group, entry });
             }
             let group = self.groups.next()?;
-            self.current = Some((&group.writer, group.entries.iter()));
+            self.current = Some((group, group.entries.iter()));
         }
     }
 }
@@ -186,37 +142,23 @@ impl fmt::Debug for CounterEntries<'_> {
 /// Keeps the greater copy of each sub-counter, as a merge does. O(n + k log k) for n entries and k new ones.
 impl<'a> Extend<CounterEntry<'a>> for CounterDelta {
     fn extend<I: IntoIterator<Item = CounterEntry<'a>>>(&mut self, entries: I) {
-        // If the iterator panics, the delta stays as it was.
-        let mut added = Vec::new();
-        let mut entries = entries.into_iter().peekable();
-        while let Some(CounterEntry { writer, entry }) = entries.next() {
-            // The entries of one group share their writer.
-            let rest = iter::from_fn(|| entries.next_if(|next| ptr::eq(next.writer, writer)));
-            let mut entries = Vec::with_capacity(8);
-            entries.push(entry.clone());
-            entries.extend(rest.map(|next| next.entry.clone()));
-            let writer = writer.clone();
-            added.push(Group { writer, entries });
-        }
-        self.0.append(&mut added);
-        self.0.sort_by(|a, b| a.writer.cmp(&b.writer));
-        self.0.dedup_by(|next, kept| {
-            let is_repeated = next.writer == kept.writer;
-            if is_repeated {
-                kept.entries.append(&mut next.entries);
-            }
-            is_repeated
-        });
-        self.0.iter_mut().for_each(Group::normalize);
+        // The iterator ends first, so the delta stays as it was if it panics.
+        let mut added = Self::from_iter(entries);
+        added.0.append(&mut self.0);
+        *self = Self::union(added.0);
     }
 }
 
 /// Keeps the greater copy of each sub-counter, as a merge does. O(n log n).
 impl<'a> FromIterator<CounterEntry<'a>> for CounterDelta {
     fn from_iter<I: IntoIterator<Item = CounterEntry<'a>>>(entries: I) -> Self {
-        let mut delta = Self::default();
-        delta.extend(entries);
-        delta
+        let entries = Vec::from_iter(entries);
+        // Entries of one group that are still in their order need no sorting.
+        let runs = entries.chunk_by(|a, b| {
+            ptr::eq(a.group, b.group) && ptr::from_ref(a.entry) < ptr::from_ref(b.entry)
+        });
+        let select = |run: &[CounterEntry<'_>]| run[0].group.select(run.iter().map(|it| it.entry));
+        Self::union(runs.map(select).collect())
     }
 }
 
@@ -224,169 +166,48 @@ impl<'a> CounterEntry<'a> {
     /// Returns the key of the counter.
     #[inline]
     pub fn key(&self) -> &'a str {
-        &self.entry.key
+        self.group.name(self.entry).0
     }
 
     /// Returns whether the total consists of increments or of decrements.
     #[inline]
     pub const fn direction(&self) -> Direction {
-        self.entry.direction
+        self.entry.direction()
     }
 
     /// Returns the sum of all amounts so far, including those of earlier deltas.
     #[inline]
     pub const fn total(&self) -> u64 {
-        self.entry.total
+        self.version().total
     }
 
     /// Returns the name of the node that counted, escaped as one segment of a path: `a/b` is `a%2Fb`.
     #[inline]
     pub fn node(&self) -> &'a str {
-        &self.writer.node
+        &self.group.writer.node
     }
 
     /// Returns the generation under which the node counted.
     #[inline]
     pub const fn generation(&self) -> Generation {
-        self.writer.generation
-    }
-}
-
-impl Group {
-    /// Returns whether the group has any version of the sub-counter of `entry`.
-    pub(super) fn contains(&self, entry: &Entry) -> bool {
-        let found = self
-            .entries
-            .binary_search_by_key(&entry.name(), Entry::name);
-        found.is_ok()
+        self.group.writer.generation
     }
 
-    fn is_ascending(&self) -> bool {
-        self.entries.is_sorted_by(|a, b| a.name() < b.name())
-    }
-
-    /// Sorts the entries, and joins those of one sub-counter.
-    fn normalize(&mut self) {
-        if self.is_ascending() {
-            return;
-        }
-        // The stable sort merges sorted runs in linear time.
-        self.entries.sort_by(|a, b| a.name().cmp(&b.name()));
-        self.entries.dedup_by(|next, kept| {
-            let is_repeated = next.name() == kept.name();
-            if is_repeated {
-                let joined = join(kept.version(), next.version());
-                (kept.total, kept.priority) = (joined.total, joined.priority);
-            }
-            is_repeated
-        });
-    }
-}
-
-impl Writer {
-    pub(super) fn new(node: &str, generation: Generation) -> Self {
-        // The name must be one segment of a path. No other name is escaped to a single percent sign.
-        let node = match node {
-            "" => "%".into(),
-            _ if node.contains(['/', '%', '.']) => escape(node).into(),
-            _ => node.into(),
-        };
-        Self { node, generation }
-    }
-
-    pub(super) fn parse(text: &str) -> Option<Self> {
-        let (node, generation) = text.split_once('/')?;
-        Some(Self {
-            node: node.into(),
-            generation: Generation::parse(generation)?,
-        })
-    }
-}
-
-impl<K> Entry<K> {
-    #[inline]
-    pub(super) const fn new(key: K, direction: Direction, version: Version) -> Self {
-        Self {
-            key,
-            direction,
-            total: version.total,
-            priority: version.priority,
-        }
-    }
-}
-
-impl Entry {
     #[inline]
     pub(super) const fn version(&self) -> Version {
-        Version {
-            priority: self.priority,
-            total: self.total,
-        }
+        self.entry.version
     }
 
-    pub(super) fn is_written(&self) -> bool {
-        self.version() != Version::default()
-    }
-
-    #[inline]
-    fn name(&self) -> (&str, Direction) {
-        (&self.key, self.direction)
+    /// Returns the writer, the key and the direction, by which a delta is sorted.
+    pub(super) fn place(&self) -> (&'a Writer, Name<&'a str>) {
+        (&self.group.writer, self.group.name(self.entry))
     }
 }
 
-/// `SmolStr` asks for a borrowed string, which ciborium limits to 4,096 bytes.
-fn key_of_any_length<'de, D: Deserializer<'de>, K: From<String>>(
-    deserializer: D,
-) -> Result<K, D::Error> {
-    String::deserialize(deserializer).map(K::from)
-}
-
-impl fmt::Debug for Writer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.node, self.generation)
+impl PartialEq for CounterEntry<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        (self.place(), self.version()) == (other.place(), other.version())
     }
 }
 
-impl Serialize for Writer {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut text = String::with_capacity(self.node.len() + 33);
-        push_writer(&self.node, &self.generation, &mut text);
-        serializer.serialize_str(&text)
-    }
-}
-
-impl<'de> Deserialize<'de> for Writer {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        Self::parse(&text).ok_or_else(|| {
-            let expected = "a node, a slash and 32 lower-case hex digits";
-            D::Error::custom(format_args!("invalid writer {text:?}, expected {expected}"))
-        })
-    }
-}
-
-/// Accepts only the one form that serialization gives each delta.
-impl<'de> Deserialize<'de> for CounterDelta {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let groups = Vec::<Group>::deserialize(deserializer)?;
-        validate(&groups).map_err(D::Error::custom)?;
-        Ok(Self(groups))
-    }
-}
-
-fn validate(groups: &[Group]) -> Result<(), String> {
-    if !groups.is_sorted_by(|a, b| a.writer < b.writer) {
-        return Err("the writers of a delta must be distinct and ascending".into());
-    }
-    for group @ Group { writer, entries } in groups {
-        if entries.is_empty() || !entries.iter().all(Entry::is_written) {
-            return Err(format!("the writer {writer:?} is listed without a count"));
-        }
-        if !group.is_ascending() {
-            return Err(format!(
-                "the entries of {writer:?} must be distinct and ascending"
-            ));
-        }
-    }
-    Ok(())
-}
+impl Eq for CounterEntry<'_> {}

@@ -1,11 +1,8 @@
 //! Counts a hot key without searching for it.
 
-use smol_str::SmolStr;
-
-use super::key_map::KeyMap;
+use super::key_map::{KeyId, KeyMap};
 use super::{OverflowError, PnCounters};
 use crate::Direction;
-use crate::path::is_same;
 
 /// A key that remembers where a [`PnCounters`] keeps its counter.
 ///
@@ -25,19 +22,17 @@ use crate::path::is_same;
 /// handle searches for its key, and remembers the new place. That is why it must be mutable.
 #[derive(Clone, Debug)]
 pub struct CounterHandle {
-    key: SmolStr,
-    /// Only a guess, because the handle may come from another replica, and counters move when their table grows.
-    place: usize,
+    key: Box<str>,
+    /// Only a guess, because the handle may come from another replica.
+    id: KeyId,
 }
 
 impl PnCounters {
     /// Returns a handle, which counts `key` without hashing it. This creates no counter. O(1).
     pub fn handle(&self, key: &str) -> CounterHandle {
-        let place = self.counters.place(key);
-        let row = place.and_then(|place| self.counters.at(place));
         CounterHandle {
-            key: row.map_or_else(|| key.into(), |row| row.key.clone()),
-            place: place.unwrap_or_default(),
+            key: key.into(),
+            id: self.counters.id(key.as_bytes()).unwrap_or_default(),
         }
     }
 }
@@ -80,18 +75,14 @@ impl CounterHandle {
             std::hint::cold_path();
             return Ok(counters.value(&self.key));
         }
-        // The copies of a long key share their text.
-        let key = self.key.as_bytes();
-        let is_key = |known: &[u8]| std::ptr::eq(known, key) || is_same(known, key);
-        let row = counters.counters.at(self.place);
-        if !row.is_some_and(|row| is_key(row.key.as_bytes())) {
+        if !counters.counters.is_id_of(self.id, self.key.as_bytes()) {
             self.relocate(&mut counters.counters);
         }
-        counters.add(self.place, direction, amount)
+        counters.add(self.id, direction, amount)
     }
 
     #[cold]
     fn relocate(&mut self, counters: &mut KeyMap) {
-        self.place = counters.place_or_insert(&self.key, || self.key.clone());
+        self.id = counters.id_or_insert(&self.key);
     }
 }

@@ -1,75 +1,48 @@
 //! One sub-counter, and the list of those of one writer.
 
-use std::hash::BuildHasher as _;
 use std::sync::OnceLock;
 
-use foldhash::fast::FixedState;
-use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use super::index::Index;
 use super::key_map::{KeyId, KeyMap};
-use super::probe_map::ProbeMap;
 use crate::Direction;
 use crate::transfer::Version;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct SubCounter {
     pub(super) slot: Slot,
     /// The default stands for a sub-counter that was never written.
     pub(super) version: Version,
-    /// 1 after a change. `Option` would keep the tag of a row in a `bool`, far from the key, and slow down each read.
-    changed: u8,
+    /// Whether the next delta must have it.
+    pub(super) is_changed: bool,
 }
 
 /// A key and a direction.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) struct Slot(pub(super) u32);
 
 /// The sub-counters of another writer. It takes memory only for the keys that this writer has counted.
 #[derive(Clone, Default)]
 pub(super) struct SubCounters {
     pub(super) list: Vec<SubCounter>,
-    positions: ProbeMap<Slot, u32>,
+    index: Index<Slot>,
     /// The positions in the order of a delta. A new sub-counter discards this cache.
     order: OnceLock<Vec<u32>>,
 }
 
 impl SubCounter {
-    pub(super) fn new(slot: Slot) -> Self {
-        Self {
-            slot,
-            version: Version::default(),
-            changed: 0,
-        }
-    }
-
     #[inline]
     pub(super) fn is_written(&self) -> bool {
         self.version != Version::default()
     }
 
-    /// Records a change, and returns whether it is the first since the last delta.
-    #[inline]
-    pub(super) const fn mark(&mut self) -> bool {
-        let is_first = !self.is_changed();
-        self.changed = 1;
-        is_first
-    }
-
-    pub(super) const fn unmark(&mut self) {
-        self.changed = 0;
-    }
-
-    #[inline]
-    pub(super) const fn is_changed(&self) -> bool {
-        self.changed != 0
-    }
-
     /// Returns a hash that every replica computes alike. A sum of such digests does not depend on their order.
-    pub(super) fn digest(&self, counters: &KeyMap) -> u128 {
-        let key = xxh3_128(counters.row(self.slot.key()).key.as_bytes());
-        let version = u128::from(self.version.priority) << 64 | u128::from(self.version.total);
-        let words = [key, version].map(u128::to_le_bytes);
-        xxh3_128_with_seed(words.as_flattened(), self.slot.direction() as u64)
+    pub(super) fn digest(&self, counters: &KeyMap) -> u64 {
+        let key = counters.key(self.slot.key()).as_bytes();
+        let name = xxh3_64_with_seed(key, self.slot.direction() as u64);
+        let words = [name, self.version.priority, self.version.total];
+        xxh3_64_with_seed(words.map(u64::to_le_bytes).as_flattened(), 0)
     }
 }
 
@@ -79,6 +52,15 @@ pub(super) fn join(one: Version, other: Version) -> Version {
     Version {
         total: one.total.max(other.total),
         priority: one.priority.max(other.priority),
+    }
+}
+
+/// Returns the direction for the lowest bit of a number.
+#[inline]
+pub(super) const fn direction_of(number: u64) -> Direction {
+    match number & 1 {
+        0 => Direction::Incr,
+        _ => Direction::Decr,
     }
 }
 
@@ -95,47 +77,80 @@ impl Slot {
 
     #[inline]
     pub(super) const fn direction(self) -> Direction {
-        match self.0 & 1 {
-            0 => Direction::Incr,
-            _ => Direction::Decr,
-        }
+        direction_of(self.0 as u64)
     }
 
+    /// Returns this slot under other numbers for the keys.
     #[inline]
-    fn hash(self) -> u64 {
-        FixedState::default().hash_one(self.0)
+    pub(super) const fn renumbered(self, keys: &[u32]) -> Self {
+        Self::new(keys[self.key() as usize], self.direction())
+    }
+
+    /// Fibonacci hashing spreads consecutive numbers so evenly that they seldom share a bucket.
+    #[inline]
+    const fn hash(self) -> u64 {
+        (self.0 as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }
 }
 
 impl SubCounters {
+    /// Indexes sub-counters of distinct slots.
+    pub(super) fn new(list: Vec<SubCounter>) -> Self {
+        let mut listed = Self {
+            list,
+            ..Self::default()
+        };
+        listed.reserve(listed.list.len());
+        listed
+    }
+
     #[inline(always)]
     pub(super) fn position(&self, slot: Slot) -> Option<u32> {
-        let place = self.positions.find(slot.hash(), &slot, |it| *it == slot)?;
-        Some(self.positions.row(place)?.value)
+        let is_at = |position: u32| {
+            self.list
+                .get(position as usize)
+                .is_some_and(|it| it.slot == slot)
+        };
+        let guess = self.index.guess(slot.hash())?;
+        if is_at(guess) {
+            return Some(guess);
+        }
+        self.index.find(slot.hash(), &slot, is_at)
     }
 
     /// Makes room for `len` sub-counters in all.
+    #[inline]
     pub(super) fn reserve(&mut self, len: usize) {
         self.list.reserve(len.saturating_sub(self.list.len()));
-        self.positions.reserve(len, |slot| slot.hash(), |_, _| {});
+        let hashes = self.list.iter().map(|it| it.slot.hash());
+        let slot = |position: u32| self.list[position as usize].slot;
+        self.index.reserve(len, hashes, slot);
+    }
+
+    #[inline(always)]
+    pub(super) fn position_or_insert(&mut self, slot: Slot) -> u32 {
+        self.position(slot).unwrap_or_else(|| self.insert(slot))
     }
 
     /// Adds an unwritten sub-counter, and returns its position.
-    pub(super) fn insert(&mut self, slot: Slot) -> u32 {
+    fn insert(&mut self, slot: Slot) -> u32 {
         self.order.take();
+        self.reserve(self.list.len() + 1);
         let position = self.list.len() as u32;
-        self.list.push(SubCounter::new(slot));
-        self.positions
-            .insert(slot, position, |slot| slot.hash(), |_, _| {});
+        self.index.insert(slot.hash(), position, || slot);
+        self.list.push(SubCounter {
+            slot,
+            ..SubCounter::default()
+        });
         position
     }
 
-    pub(super) fn ascending(&self, counters: &KeyMap) -> impl Iterator<Item = &SubCounter> {
+    pub(super) fn ascending(&self, counters: &KeyMap) -> impl Iterator<Item = SubCounter> {
         let order = self.order.get_or_init(|| {
             let mut order = Vec::from_iter(0..self.list.len() as u32);
             counters.sort(&mut order, |&position| self.list[position as usize].slot);
             order
         });
-        order.iter().map(|&position| &self.list[position as usize])
+        order.iter().map(|&position| self.list[position as usize])
     }
 }

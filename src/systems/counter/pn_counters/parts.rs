@@ -1,0 +1,110 @@
+//! Cuts a reply into parts that fit a message.
+
+use std::iter;
+use std::ops::Range;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::group::{Entry, Group, SenderId};
+use super::ranges::Ranges;
+use super::wire::FRAME;
+use super::{CounterDelta, CounterEntry, CounterSummary, OWN, PnCounters};
+
+impl PnCounters {
+    /// Returns the reply of [`Self::changes_since`] in parts of at most `max_bytes` in a binary format.
+    ///
+    /// ```
+    /// use concord_counter::{Generation, PnCounters};
+    ///
+    /// let mut a = PnCounters::new("a", Generation([1; 16]));
+    /// let mut b = PnCounters::new("b", Generation([2; 16]));
+    /// for page in 0..1_000 {
+    ///     a.increment(&format!("views/{page}"), 1)?;
+    /// }
+    /// while b.len() < a.len() {
+    ///     // Each reply is limited to three datagrams, and the second of them is lost.
+    ///     for part in a.changes_in_parts(&b.summary(), 1_400).take(3).step_by(2) {
+    ///         b.merge(&part);
+    ///     }
+    /// }
+    /// assert_eq!(b.snapshot(), a.snapshot());
+    /// # Ok::<(), concord_counter::OverflowError>(())
+    /// ```
+    ///
+    /// Each part says which keys it covers, so parts may be lost, repeated and reordered, and the next reply has the
+    /// missing ones. To limit a reply, send only its first parts. The next reply goes on after the last part that was
+    /// merged, and returns to the beginning afterwards, so busy keys cannot keep the others waiting.
+    ///
+    /// The limit holds for bincode, postcard, CBOR and MessagePack. Leave room for your own envelope. In JSON, each entry
+    /// takes about 70 bytes more. An entry that exceeds the limit alone, such as one with a longer key, is a part of its own.
+    ///
+    /// This computes the whole reply at once, and each part when it is asked for.
+    pub fn changes_in_parts(
+        &self,
+        summary: &CounterSummary,
+        max_bytes: usize,
+    ) -> impl Iterator<Item = CounterDelta> + use<> {
+        let mut reply = self.changes_since(summary);
+        let sender = xxh3_64(self.writers[OWN as usize].writer.text().as_bytes()) as SenderId;
+        let resumed = summary.cursor(sender).map_or(0, |cursor| {
+            let is_sent = |entry: &CounterEntry<'_>| entry.place() <= cursor;
+            reply.iter().take_while(is_sent).count()
+        });
+        let mut laps = [resumed..reply.len(), 0..resumed];
+        // A reply of one part leaves no cursor, so small replicas that agree stay equal.
+        if reply.fitting(0..reply.len(), max_bytes).len() == reply.len() {
+            laps = [0..reply.len(), 0..0];
+        } else {
+            reply.0.iter_mut().for_each(|it| it.sender = Some(sender));
+        }
+        iter::from_fn(move || {
+            let unsent = laps.iter_mut().find(|lap| lap.start < lap.end)?;
+            let part = reply.fitting(unsent.clone(), max_bytes);
+            unsent.start += part.len();
+            Some(part)
+        })
+    }
+}
+
+impl CounterDelta {
+    /// Returns a beginning of the entries at `positions` that takes nearly `max_bytes`, or else its first entry.
+    fn fitting(&self, positions: Range<usize>, max_bytes: usize) -> Self {
+        let size = |part: &Self| FRAME + part.packed().len();
+        // The numbers of an entry take at least three bytes, so no more entries than these can fit.
+        let mut bytes = 0;
+        let entries = self.runs(positions.clone()).flat_map(|(_, run)| run);
+        let candidates = entries.take_while(|entry| {
+            bytes += entry.key().len() + 3;
+            bytes <= max_bytes
+        });
+        let mut len = candidates.count().max(1).min(positions.len());
+        loop {
+            let runs = self.runs(positions.start..positions.start + len);
+            let part = Self(runs.map(|(group, run)| group.select(run.iter())).collect());
+            let bytes = size(&part);
+            if bytes <= max_bytes {
+                return part;
+            }
+            if len <= 1 {
+                // A range can have more boundaries than a message holds, and an entry is valid without it.
+                let mut bare = part.clone();
+                bare.0
+                    .iter_mut()
+                    .for_each(|it| it.covers = Ranges::default());
+                return if size(&bare) <= max_bytes { bare } else { part };
+            }
+            len = (len as u128 * max_bytes as u128 / bytes as u128).max(1) as usize;
+        }
+    }
+
+    /// Returns the groups that have the entries at `positions`, each with those of its own.
+    fn runs(&self, positions: Range<usize>) -> impl Iterator<Item = (&Group, &[Entry])> {
+        let runs = self.0.iter().scan(0, move |offset, group| {
+            let start = positions.start.saturating_sub(*offset);
+            let end = positions.end.checked_sub(*offset)?.min(group.entries.len());
+            *offset += group.entries.len();
+            Some((group, &group.entries[start.min(end)..end]))
+        });
+        runs.filter(|(_, run)| !run.is_empty())
+    }
+}

@@ -1,0 +1,194 @@
+//! Tests replies that are split, limited and partly lost.
+
+use common::formats::Format;
+use common::{assert_distinct, assert_round_trip, cases, seed};
+use concord_counter::{CounterDelta, CounterSummary, Generation, PnCounters};
+use fuzzer::Fuzzer;
+use proptest::prelude::*;
+use rand::SeedableRng as _;
+use rand_chacha::ChaCha8Rng;
+
+const DATAGRAM: usize = 1_400;
+
+fn replica(number: u8) -> PnCounters {
+    PnCounters::new("n", Generation([number; 16]))
+}
+
+/// Returns a replica that has counted each of these pages, in another order than that of their keys.
+fn with_pages(number: u8, pages: usize) -> PnCounters {
+    let mut counters = replica(number);
+    for page in 0..pages {
+        count(&mut counters, page * 617 % pages);
+    }
+    counters
+}
+
+fn count(counters: &mut PnCounters, page: usize) {
+    counters.increment(&format!("grün/{page}"), 1).unwrap();
+}
+
+/// Returns the greatest size of a message in the binary formats.
+fn size(message: &impl serde::Serialize) -> usize {
+    let formats = [
+        Format::Bincode,
+        Format::Postcard,
+        Format::Cbor,
+        Format::NamedMessagePack,
+    ];
+    let sizes = formats.map(|format| format.write(message).unwrap().len());
+    sizes.into_iter().max().unwrap()
+}
+
+proptest! {
+    #![proptest_config(cases(30))]
+
+    #[test]
+    fn parts_fit_their_limit_and_the_next_reply_has_exactly_the_lost_ones(
+        pages in 1..300_usize,
+        max_bytes in 150..1_000_usize,
+        is_lost in prop::array::uniform8(any::<bool>()),
+    ) {
+        let mut a = with_pages(1, pages);
+        a.merge(&with_pages(2, 50).snapshot());
+        let mut b = replica(3);
+        let mut lost = CounterDelta::default();
+        let parts = Vec::from_iter(a.changes_in_parts(&b.summary(), max_bytes));
+        for (part, is_lost) in parts.iter().rev().zip(is_lost.into_iter().cycle()) {
+            prop_assert!(size(part) <= max_bytes);
+            if is_lost {
+                lost.extend(part);
+            } else {
+                b.merge(part);
+            }
+        }
+        prop_assert!(a.changes_since(&b.summary()).iter().eq(&lost));
+    }
+}
+
+#[test]
+fn collected_runs_of_a_reply_keep_what_they_cover() {
+    let a = with_pages(1, 1_000);
+    let mut b = replica(2);
+    for _ in 0..5 {
+        b.merge(&a.changes_since(&b.summary()).iter().take(200).collect());
+    }
+    assert_eq!(b.snapshot(), a.snapshot());
+}
+
+#[test]
+fn summary_fits_a_datagram_after_any_losses_and_hides_none_of_them() {
+    let mut a = with_pages(1, 3_000);
+    a.merge(&with_pages(2, 3_000).snapshot());
+    let mut b = replica(3);
+    for part in a.changes_in_parts(&b.summary(), 200).step_by(2) {
+        b.merge(&part);
+    }
+    assert!((1_000..=1_200).contains(&size(&b.summary())));
+    b.merge(&a.changes_since(&b.summary()));
+    assert_eq!(b.snapshot(), a.snapshot());
+}
+
+#[test]
+fn limited_replies_bring_the_counts_behind_a_gap_that_nobody_can_fill() {
+    let mut dead = with_pages(1, 1);
+    let _lost = dead.take_changes();
+    (1..1_000).for_each(|page| count(&mut dead, page));
+    // Each of two peers has every other count.
+    let changes = dead.take_changes();
+    let peers = [2, 3].map(|number| {
+        let mut peer = replica(number);
+        peer.merge(&changes.iter().skip(number.into()).step_by(2).collect());
+        peer
+    });
+    let mut follower = replica(4);
+    for peer in peers.iter().cycle().take(20) {
+        let first = peer.changes_in_parts(&follower.summary(), DATAGRAM).next();
+        follower.merge(&first.unwrap_or_default());
+    }
+    assert!(follower.snapshot().iter().eq(changes.iter().skip(2)));
+}
+
+#[test]
+fn busy_keys_do_not_keep_the_others_from_a_limited_reply() {
+    let mut a = with_pages(1, 1_000);
+    let mut b = replica(2);
+    for _ in 0..20 {
+        (0..1_000).for_each(|page| count(&mut a, page));
+        b.merge(&a.changes_in_parts(&b.summary(), DATAGRAM).next().unwrap());
+    }
+    assert_eq!(b.len(), 1_000);
+}
+
+/// The middle replica relays, and is never complete while the first one counts.
+#[test]
+fn traffic_follows_the_changes_and_the_losses() {
+    const PAGES: usize = 5_000;
+    const CHANGES: usize = 200;
+    let mut random = ChaCha8Rng::seed_from_u64(seed());
+    let mut nodes = [with_pages(0, PAGES), replica(1), replica(2)];
+    let mut sent = Vec::new();
+    for round in 0..50 {
+        for _ in (0..CHANGES).filter(|_| round < 40) {
+            count(&mut nodes[0], random.random_range(0..PAGES));
+        }
+        for (from, to) in [(0, 1), (1, 2), (2, 1), (1, 0)] {
+            for part in nodes[from].changes_in_parts(&nodes[to].summary(), 300) {
+                sent.push((round, part.len()));
+                if !random.random_bool(0.1) {
+                    nodes[to].merge(&part);
+                }
+            }
+        }
+    }
+    assert!(nodes.iter().all(|it| it.snapshot() == nodes[0].snapshot()));
+    let steady = sent.iter().filter(|(round, _)| (20..40).contains(round));
+    let for_each_link = steady.map(|(_, len)| len).sum::<usize>() / (2 * 20);
+    assert!(
+        for_each_link < CHANGES * 3 / 2,
+        "{for_each_link} entries in a round"
+    );
+}
+
+#[test]
+fn replicas_with_different_summaries_are_not_equal() {
+    let mut writer = replica(1);
+    let [first, _lost, third] = [1, 2, 3].map(|page| {
+        count(&mut writer, page);
+        writer.take_changes()
+    });
+    let mut parts = writer.changes_in_parts(&CounterSummary::default(), 0);
+    let part = parts.nth(2).unwrap();
+    // The replicas differ in their prefixes, and in their cursors.
+    let replicas = [[&first, &third], [&third, &first], [&first, &part]].map(|deltas| {
+        let mut replica = replica(2);
+        deltas.into_iter().for_each(|delta| replica.merge(delta));
+        replica
+    });
+    assert!(
+        replicas
+            .iter()
+            .all(|it| it.snapshot() == replicas[0].snapshot())
+    );
+    assert_distinct(&replicas.each_ref().map(PnCounters::summary));
+    assert_distinct(&replicas);
+}
+
+#[test]
+fn fuzz_packed_messages() {
+    let a = with_pages(1, 20);
+    let mut b = replica(2);
+    let part = a.changes_in_parts(&b.summary(), 150).nth(1).unwrap();
+    b.merge(&part);
+    Fuzzer::new([postcard::to_vec(&part).unwrap()]).run(|bytes| {
+        let decoded = postcard::from_bytes::<CounterDelta>(bytes);
+        decoded
+            .map(|delta| b.clone().merge(&assert_round_trip(&delta)))
+            .is_ok()
+    });
+    Fuzzer::new([postcard::to_vec(&b.summary()).unwrap()]).run(|bytes| {
+        let decoded = postcard::from_bytes::<CounterSummary>(bytes);
+        decoded
+            .map(|it| a.changes_in_parts(&assert_round_trip(&it), 150).count())
+            .is_ok()
+    });
+}
