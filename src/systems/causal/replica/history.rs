@@ -10,6 +10,7 @@ use std::iter;
 use concord_base::{provable, wide};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
+use smallvec::SmallVec;
 
 use super::id_list;
 use super::spans::Spans;
@@ -42,9 +43,12 @@ pub(super) fn positive<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64
 /// A member and one of its incarnations.
 pub(crate) type Origin = (Node, u64);
 
+/// The messages from which an incarnation continues. There are several only after a fork.
+pub(super) type Parents = SmallVec<MessageId, 1>;
+
 /// The delivered messages of one incarnation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(crate) struct Span<P = Vec<MessageId>> {
+pub(crate) struct Span<P = Parents> {
     pub(crate) first: u64,
     pub(super) last: u64,
     /// The member's latest messages before `first`. All are delivered, and their sequence numbers are below `first`.
@@ -94,7 +98,7 @@ impl Span<&Past> {
         Span {
             first: self.first,
             last: self.last,
-            parents: self.parents.to_vec(),
+            parents: self.parents.into(),
         }
     }
 }
@@ -169,7 +173,8 @@ provable!(
                         last: id.seq,
                         parents: parents.copied().collect(),
                     };
-                    self.heads.retain(|head| !span.parents.contains(head));
+                    self.heads
+                        .retain(|head| head.member != id.member || !span.parents.contains(head));
                     self.has_merge |= span.parents.len() > 1;
                     self.spans.insert(origin, span);
                 } else {
@@ -363,8 +368,8 @@ impl History {
             reached.entry(id.origin()).or_insert(id.seq);
         }
         let missing = ours.into_iter().map(|first| {
-            let next = reached.get(&first.origin()).map_or(0, |seq| seq + 1);
-            MessageId::new(first.origin(), next.max(first.seq))
+            let last = reached.get(&first.origin()).copied().unwrap_or(0);
+            MessageId::new(first.origin(), last.saturating_add(1).max(first.seq))
         });
         missing.filter(|id| self.contains(*id)).collect()
     }

@@ -118,7 +118,7 @@ impl Snapshot {
             let span = Span {
                 first: first.seq,
                 last: wire::checked_seq(span.last)?,
-                parents: wire::Id::read_all(group, &span.parents)?,
+                parents: wire::Id::read_all(group, &span.parents)?.into(),
             };
             spans.insert(first.origin(), span);
         }

@@ -1,12 +1,12 @@
 //! The delivered messages of each incarnation, arranged for the most frequent lookup.
 
-use std::collections::BTreeMap;
-use std::hash::{Hash, Hasher};
+use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::{fmt, mem};
 
 use serde::{Serialize, Serializer};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::history::{MessageId, Origin, Past, Span};
+use super::history::{Origin, Parents, Past, Span};
 use crate::Node;
 
 /// An incarnation, and its first and last sequence number. An array compares and hashes as plain bytes.
@@ -27,10 +27,28 @@ pub(super) struct Spans {
     earlier: Vec<Earlier>,
 }
 
-#[derive(Clone, PartialEq, Eq, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Default)]
 struct Earlier {
-    parents_of_latest: Vec<MessageId>,
-    spans: BTreeMap<u64, Span>,
+    parents_of_latest: Parents,
+    spans: ByIncarnation,
+}
+
+#[expect(clippy::disallowed_types, reason = "the hasher is fixed")]
+type ByIncarnation = std::collections::HashMap<u64, Span, BuildHasherDefault<FixedHasher>>;
+
+/// A hasher without a random seed. Members are trusted, so none searches for incarnations that collide.
+#[derive(Default)]
+struct FixedHasher(u64);
+
+impl Hasher for FixedHasher {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 = xxh3_64_with_seed(bytes, self.0);
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
 }
 
 impl Spans {
@@ -44,8 +62,9 @@ impl Spans {
     }
 
     #[cold]
-    fn earlier_seqs(&self, origin: Origin) -> (u64, u64) {
-        self.get(&origin).map_or((1, 0), |it| (it.first, it.last))
+    fn earlier_seqs(&self, (member, incarnation): Origin) -> (u64, u64) {
+        let span = (self.earlier.get(member.index())).and_then(|it| it.spans.get(&incarnation));
+        span.map_or((1, 0), |it| (it.first, it.last))
     }
 
     #[inline]
@@ -105,7 +124,7 @@ impl Spans {
         }
     }
 
-    /// Returns the incarnations of a member with their spans, the latest last.
+    /// Returns the incarnations of a member with their spans, in no particular order.
     pub(super) fn of(&self, member: Node) -> impl Iterator<Item = (u64, Span<&Past>)> {
         let earlier = self.earlier.get(member.index()).into_iter();
         let earlier = earlier.flat_map(|it| &it.spans);
@@ -117,14 +136,9 @@ impl Spans {
         let mut spans = Vec::with_capacity(self.latest.len());
         for member in (0..=u16::MAX).map(Node).take(self.latest.len()) {
             let start = spans.len();
-            if let Some(earlier) = self.earlier.get(member.index()) {
-                let earlier = earlier.spans.iter();
-                spans.extend(earlier.map(|(it, span)| ((member, *it), span.borrowed())));
-            }
-            if let Some((latest, span)) = self.latest(member) {
-                let place = start + spans[start..].partition_point(|it| it.0.1 < latest);
-                spans.insert(place, ((member, latest), span));
-            }
+            let of_member = self.of(member);
+            of_member.for_each(|(incarnation, span)| spans.push(((member, incarnation), span)));
+            spans[start..].sort_unstable_by_key(|((_, incarnation), _)| *incarnation);
         }
         spans
     }
@@ -132,7 +146,9 @@ impl Spans {
 
 impl Hash for Spans {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.latest.as_flattened(), &self.earlier).hash(state);
+        // Without a restart, `latest` has everything.
+        let all = (!self.earlier.is_empty()).then(|| self.sorted());
+        (self.latest.as_flattened(), all).hash(state);
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use super::ranks::Ranks;
 use super::{BufferError, CausalBuffer, Held, MAX_MEMBERS, Stamped, UsedIncarnation};
 use crate::Node;
-use crate::replica::history::{History, MessageId, Span};
+use crate::replica::history::{History, MessageId, Parents, Span};
 use crate::replica::waiting::Waiting;
 
 /// The greatest sequence number and the greatest number of messages. No sum of two of them overflows.
@@ -57,25 +57,25 @@ impl<T> SavedBuffer<T> {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "CausalBuffer", deny_unknown_fields)]
-struct StoredBuffer<M> {
+struct StoredBuffer<P, M> {
     me: Node,
     members: usize,
     #[serde(with = "wide")]
     incarnation: u64,
     /// TOML omits a `None`, so the field may be missing.
     limit: Option<Wide>,
-    delivered: Vec<StoredSpan>,
+    delivered: Vec<StoredSpan<P>>,
     waiting: Vec<M>,
 }
 
 /// The delivered messages of one incarnation.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct StoredSpan {
+struct StoredSpan<P> {
     first: MessageId,
     #[serde(with = "wide")]
     last: u64,
-    parents: Vec<MessageId>,
+    parents: P,
 }
 
 #[derive(Deserialize)]
@@ -92,7 +92,7 @@ impl<T: Serialize> Serialize for CausalBuffer<T> {
         let delivered = spans.map(|(origin, span)| StoredSpan {
             first: MessageId::new(origin, span.first),
             last: span.last,
-            parents: span.parents.to_vec(),
+            parents: span.parents,
         });
         let stored = StoredBuffer {
             me: self.me,
@@ -113,7 +113,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for SavedBuffer<T> {
     }
 }
 
-fn restore<T>(stored: StoredBuffer<Stamped<T>>) -> Result<CausalBuffer<T>, &'static str> {
+fn restore<T>(stored: StoredBuffer<Parents, Stamped<T>>) -> Result<CausalBuffer<T>, &'static str> {
     let members = stored.members;
     if stored.me.index() >= members || members > MAX_MEMBERS {
         return Err("a buffer must belong to a group of at most 65,535 members");
@@ -145,7 +145,7 @@ fn restore<T>(stored: StoredBuffer<Stamped<T>>) -> Result<CausalBuffer<T>, &'sta
     Ok(buffer)
 }
 
-fn history(members: usize, delivered: Vec<StoredSpan>) -> Option<History> {
+fn history(members: usize, delivered: Vec<StoredSpan<Parents>>) -> Option<History> {
     let mut spans = Vec::with_capacity(delivered.len());
     let mut count = 0;
     for StoredSpan {
