@@ -89,6 +89,22 @@ fn receive(buffer: &mut Buffer, message: Stamped<usize>) -> Vec<usize> {
     buffer.receive(message).expect("a member sent it")
 }
 
+/// A payload that is used at once. It has no size, so a vector of these is a count, and allocates nothing.
+struct Used;
+
+impl From<usize> for Used {
+    fn from(payload: usize) -> Self {
+        black_box(payload);
+        Self
+    }
+}
+
+fn receive_with(buffer: &mut Buffer, message: Stamped<usize>) -> Vec<Used> {
+    let mut used = Vec::new();
+    let result = buffer.receive_with(message, |_, payload| used.push(payload.into()));
+    result.map(|()| used).expect("a member sent it")
+}
+
 /// The buffers of both sides, in equal states.
 struct Sides(Buffer, Queues, List);
 
@@ -98,8 +114,8 @@ impl Sides {
         let mut sides = Self(buffer, Queues::new(members), List::new(members));
         for (stamped, message) in arrivals {
             let mut ours = receive(&mut sides.0, stamped.clone());
-            assert_eq!(ours.len(), sides.1.receive(message.clone()).len());
-            let mut theirs = sides.2.receive(message.clone());
+            assert_eq!(ours.len(), sides.1.receive::<usize>(message.clone()).len());
+            let mut theirs = sides.2.receive::<usize>(message.clone());
             ours.sort_unstable();
             theirs.sort_unstable();
             assert_eq!(ours, theirs);
@@ -108,7 +124,12 @@ impl Sides {
     }
 
     /// Adds the reception of `arrivals`, which are cloned outside the timing.
-    fn add_receive<'a>(&'a self, rounds: &mut Rounds<'a>, arrivals: &'a Arrivals) {
+    fn add_receive<'a, P: From<usize> + 'a>(
+        &'a self,
+        rounds: &mut Rounds<'a>,
+        arrivals: &'a Arrivals,
+        receive: impl Fn(&mut Buffer, Stamped<usize>) -> Vec<P> + 'a,
+    ) {
         let ours = || Vec::from_iter(arrivals.iter().map(|it| it.0.clone()));
         let theirs = || Vec::from_iter(arrivals.iter().map(|it| it.1.clone()));
         add_owned(
@@ -121,18 +142,18 @@ impl Sides {
             rounds,
             QUEUES,
             move || (self.1.clone(), theirs()),
-            feed(Queues::receive),
+            feed(Queues::receive::<P>),
         );
         add_owned(
             rounds,
             LIST,
             move || (self.2.clone(), theirs()),
-            feed(List::receive),
+            feed(List::receive::<P>),
         );
     }
 }
 
-fn feed<B, M>(receive: impl Fn(&mut B, M) -> Vec<usize>) -> impl Fn(&mut (B, Vec<M>)) {
+fn feed<B, M, P>(receive: impl Fn(&mut B, M) -> P) -> impl Fn(&mut (B, Vec<M>)) {
     move |(buffer, messages)| {
         for message in messages.drain(..) {
             black_box(receive(buffer, message));
@@ -172,6 +193,8 @@ fn deliveries(survey: &mut Survey, members: usize) {
         ("many restarts in order", &restarts, 1),
         ("many restarts, widely shuffled", &restarts, MESSAGES),
         (DUPLICATES, &random, 1),
+        ("in order, no allocation", &random, 1),
+        ("shuffled within 16, no allocation", &random, 16),
     ] {
         let name = format!("receive 2,000, {input}, {members} members");
         survey.row_measured(&name, || {
@@ -182,7 +205,11 @@ fn deliveries(survey: &mut Survey, members: usize) {
                 sides.0 = sides.0.with_limit(64);
             }
             let mut rounds = Rounds::few();
-            sides.add_receive(&mut rounds, &arrivals);
+            if input.ends_with("no allocation") {
+                sides.add_receive(&mut rounds, &arrivals, receive_with);
+            } else {
+                sides.add_receive(&mut rounds, &arrivals, receive);
+            }
             rounds.measure()
         });
     }

@@ -45,7 +45,7 @@ impl<C: Deref<Target = [u64]>> Queues<C> {
         }
     }
 
-    pub(crate) fn receive(&mut self, message: Message<C>) -> Vec<usize> {
+    pub(crate) fn receive<P: From<usize>>(&mut self, message: Message<C>) -> Vec<P> {
         if !message.is_ready(&self.clock) {
             if message.seq() > self.clock[message.sender] {
                 let twin = self.queues[message.sender].insert(message.seq(), message);
@@ -61,7 +61,7 @@ impl<C: Deref<Target = [u64]>> Queues<C> {
                 while let Some(first) = queue.first_entry()
                     && first.get().is_ready(&self.clock)
                 {
-                    payloads.push(first.remove().payload);
+                    payloads.push(first.remove().payload.into());
                     self.clock[sender] += 1;
                     self.waiting -= 1;
                 }
@@ -86,7 +86,7 @@ impl<C: Deref<Target = [u64]>> List<C> {
         }
     }
 
-    pub(crate) fn receive(&mut self, message: Message<C>) -> Vec<usize> {
+    pub(crate) fn receive<P: From<usize>>(&mut self, message: Message<C>) -> Vec<P> {
         if !message.is_ready(&self.clock) {
             if message.seq() > self.clock[message.sender] {
                 self.waiting.push(message);
@@ -101,7 +101,7 @@ impl<C: Deref<Target = [u64]>> List<C> {
             while let Some(message) = self.waiting.get(place) {
                 if message.is_ready(&self.clock) {
                     self.clock[message.sender] += 1;
-                    payloads.push(self.waiting.swap_remove(place).payload);
+                    payloads.push(self.waiting.swap_remove(place).payload.into());
                 } else if message.seq() <= self.clock[message.sender] {
                     self.waiting.swap_remove(place);
                 } else {
@@ -114,8 +114,8 @@ impl<C: Deref<Target = [u64]>> List<C> {
 }
 
 /// Starts the result of a delivery with as much room as `CausalBuffer` reserves.
-fn first_of(payload: usize, waiting: usize) -> Vec<usize> {
+fn first_of<P: From<usize>>(payload: usize, waiting: usize) -> Vec<P> {
     let mut payloads = Vec::with_capacity(1 + waiting.min(15));
-    payloads.push(payload);
+    payloads.push(payload.into());
     payloads
 }

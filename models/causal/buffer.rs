@@ -76,9 +76,12 @@ impl Member {
         if !self.delivered.contains(&message) {
             self.waiting.insert(message);
         }
-        match self.buffer.receive(sent[message].stamped.clone()) {
-            Ok(payloads) => {
-                for payload in payloads {
+        let mut deliveries = Vec::new();
+        let deliver = |id, payload| deliveries.push((id, payload));
+        match (self.buffer).receive_with(sent[message].stamped.clone(), deliver) {
+            Ok(()) => {
+                for (id, payload) in deliveries {
+                    compare!("the id of a delivery", id, sent[payload].stamped.id());
                     compare!(
                         format!("whether the delivered message {payload} is new"),
                         self.waiting.remove(&payload),
@@ -187,6 +190,24 @@ impl Member {
                 found,
                 usize::from(is_needed && !is_known)
             );
+        }
+        Ok(())
+    }
+
+    /// A message may count as delivered by all only if it is. It must, once this member has all that the others have.
+    fn check_common(&self, name: &str, members: &[Self; 3], sent: &[Sent]) -> Comparison {
+        let reports = members.each_ref().map(|it| it.buffer.heads());
+        let is_accepted = self.buffer.delivered_by_all(&reports);
+        let has_all = (members.iter()).all(|it| it.delivered.is_subset(&self.delivered));
+        for (message, Sent { stamped, .. }) in sent.iter().enumerate() {
+            let is_common = members.iter().all(|it| it.delivered.contains(&message));
+            if has_all || !is_common {
+                compare!(
+                    format!("whether {name} counts message {message} as delivered by all"),
+                    is_accepted(stamped.id()),
+                    is_common
+                );
+            }
         }
         Ok(())
     }
@@ -327,6 +348,7 @@ impl Pair for Group {
             for peer in &self.members {
                 member.check_gaps(NAMES[index], peer, &self.sent)?;
             }
+            member.check_common(NAMES[index], &self.members, &self.sent)?;
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Checks with a per-thread counting allocator that hot paths do not allocate and that restarts do not copy.
 
 mod broadcast;
+mod causal;
 mod counter;
 mod parsers;
 mod pullsync;

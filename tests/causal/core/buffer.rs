@@ -166,7 +166,14 @@ impl World {
         let ((buffer, twin), sent) = (&mut self.members[me], &self.sent);
         let mut seen = twin.delivered.clone();
         let expected = twin.receive(message, sent);
+        let mut copy = buffer.clone();
         let result = buffer.receive(sent[message].stamped.clone());
+        let mut payloads = Vec::new();
+        let called = copy.receive_with(sent[message].stamped.clone(), |id, payload| {
+            assert_eq!(id, sent[payload].stamped.id());
+            payloads.push(payload);
+        });
+        assert_eq!((&called.map(|()| payloads), &copy), (&result, &*buffer));
         if twin.waiting.len() > self.limit {
             let Err(BufferError::Full(back)) = result else {
                 panic!("{result:?} exceeds the limit");
@@ -272,6 +279,29 @@ proptest! {
         let [(ours, twin), (_, theirs), _] = &world.members;
         prop_assert!(twin.delivered.is_superset(&theirs.delivered) && twin.waiting.is_empty());
         prop_assert_eq!(ours.gaps(world.members[1].0.heads()), []);
+    }
+
+    /// Each member first receives a prefix of all messages, so that the members have many in common.
+    #[test]
+    fn delivered_by_all_is_the_intersection_of_the_reports(steps in steps(), ends: [Index; MEMBERS]) {
+        let mut world = World::after(steps, usize::MAX);
+        let count = world.sent.len();
+        for (me, end) in ends.iter().enumerate() {
+            (0..end.index(count + 1)).for_each(|message| world.receive(me, message));
+        }
+        let reporters = world.members.clone();
+        let reports = reporters.each_ref().map(|(buffer, _)| buffer.heads());
+        let [a, b, c] = reporters.each_ref().map(|(_, twin)| &twin.delivered);
+        let common = &(a & b) & c;
+        let accepted = |buffer: &Buffer, sent: &[Sent]| {
+            let is_common = buffer.delivered_by_all(&reports);
+            BTreeSet::from_iter((0..count).filter(|it| is_common(sent[*it].stamped.id())))
+        };
+        for (buffer, twin) in world.members.iter().chain(&world.backups) {
+            prop_assert!(accepted(buffer, &world.sent).is_subset(&(&common & &twin.delivered)));
+        }
+        (0..count).for_each(|message| world.receive(0, message));
+        prop_assert_eq!(accepted(&world.members[0].0, &world.sent), common);
     }
 
     #[test]
@@ -414,6 +444,31 @@ fn reloaded_buffer_gets_its_own_later_messages_back_and_loses_no_new_one() {
     assert_eq!(peer.receive(ours.send(2)), Ok(vec![2]));
     let log = (vec![forgotten], peer.heads().to_vec());
     assert_eq!(round_trips(&mut ours, &log, |_| {}, false), 1);
+    assert_eq!(ours.heads(), peer.heads());
+}
+
+#[test]
+fn delivered_by_all_needs_a_report_of_each_member_and_survives_any_heads() {
+    let mut ours = buffer(0);
+    let [id, _] = [0, 1].map(|payload| ours.send(payload).id());
+    let [mut highest, mut stranger] = [id; 2];
+    highest.seq = u64::MAX;
+    stranger.member = Node(9);
+    assert!(ours.delivered_by_all(&[[highest]; MEMBERS])(id));
+    assert!(!ours.delivered_by_all(&[[id]; MEMBERS - 1])(id));
+    assert!(!ours.delivered_by_all(&[[id], [id], [stranger]])(id));
+}
+
+#[test]
+fn member_without_a_disk_continues_from_the_stored_buffer_of_a_peer() {
+    let (mut lost, mut peer) = (buffer(0), buffer(1));
+    assert_eq!(peer.receive(lost.send(0)), Ok(vec![0]));
+    let mut file = json!(peer);
+    file["me"] = 0.into();
+    let file: SavedBuffer<usize> = serde_json::from_value(file).expect("only `me` differs");
+    let mut ours = file.restart(1).expect("the incarnation is new");
+    assert_eq!(ours.receive(peer.send(1)), Ok(vec![1]));
+    assert_eq!(peer.receive(ours.send(2)), Ok(vec![2]));
     assert_eq!(ours.heads(), peer.heads());
 }
 

@@ -374,6 +374,31 @@ impl History {
         missing.filter(|id| self.contains(*id)).collect()
     }
 
+    /// Returns the messages of this history that are in the causal past of each of the `reports`, which are heads. Spans
+    /// may be empty, so read the result only with [`Spans::seqs`].
+    pub(super) fn common<'a>(&self, reports: impl Iterator<Item = &'a Past>) -> Spans {
+        // Most reports name the same incarnations. Their lowest numbers then stand for all of them, and need one walk.
+        let mut lowest: Vec<Vec<MessageId>> = Vec::new();
+        for heads in reports {
+            let is_alike = |other: &&mut Vec<MessageId>| {
+                let mut pairs = iter::zip(other.iter(), heads);
+                other.len() == heads.len() && pairs.all(|(a, b)| a.origin() == b.origin())
+            };
+            match lowest.last_mut().filter(is_alike) {
+                Some(low) => iter::zip(low, heads).for_each(|(a, b)| a.seq = a.seq.min(b.seq)),
+                None => lowest.push(heads.to_vec()),
+            }
+        }
+        let mut common = self.spans.clone();
+        for heads in lowest {
+            for first in self.missing(heads.into_iter()) {
+                let (_, last) = common.seqs(first.origin());
+                common.set_last(first.origin(), last.min(first.seq - 1));
+            }
+        }
+        common
+    }
+
     /// Returns the number of messages of one incarnation that [`Self::missing`] reports, or `None` if only its walk can
     /// determine that number. `theirs` must have only the messages of the incarnation's member.
     pub(super) fn count_missing(

@@ -179,46 +179,68 @@ impl<T> CausalBuffer<T> {
     /// Takes a message from the network, and returns all payloads that can now be delivered, in causal order.
     ///
     /// The result is empty if the message has to wait, or is a duplicate. Amortized, a message costs O(members) lookups,
-    /// which are at worst logarithmic in the numbers of waiting messages and of incarnations.
+    /// which are at worst logarithmic in the number of waiting messages.
     ///
     /// # Errors
     /// A [`BufferError`] with the message, and nothing changes. Only [`BufferError::Full`] can have another message,
     /// whose place this one has taken.
     #[inline]
     pub fn receive(&mut self, message: Stamped<T>) -> Result<Vec<T>, BufferError<T>> {
+        // Most deliveries release only a few messages, so the vector rarely grows.
+        let capacity = 1 + self.waiting.len().min(15);
+        let mut payloads = Vec::new();
+        self.receive_with(message, |_, payload| {
+            if payloads.is_empty() {
+                payloads = Vec::with_capacity(capacity);
+            }
+            payloads.push(payload);
+        })?;
+        Ok(payloads)
+    }
+
+    /// Like [`Self::receive`], but passes each deliverable payload with its id to `deliver`, and allocates no result.
+    ///
+    /// The buffer itself allocates only for a new incarnation, and to keep messages waiting. If `deliver` panics, ready
+    /// messages may stay behind, so do not use the buffer again.
+    ///
+    /// # Errors
+    /// Those of [`Self::receive`]. `deliver` is then not called.
+    #[inline]
+    pub fn receive_with(
+        &mut self,
+        message: Stamped<T>,
+        mut deliver: impl FnMut(MessageId, T),
+    ) -> Result<(), BufferError<T>> {
         let id = message.id;
         // Delivered causes are valid, so a ready message needs only a check of its id.
         let is_from_peer = id.member.index() < self.members() && id.origin() != self.origin();
         if !(is_from_peer && self.history.admits(id, &message.causes)) {
             // The history stays as it is, so no other message becomes ready either.
-            return self.hold(message).map(|()| Vec::new());
+            return self.hold(message);
         }
         self.history.append(id, &message.causes);
-        if self.waiting.len() == 0 {
-            return Ok(vec![message.payload]);
+        deliver(id, message.payload);
+        if self.waiting.len() > 0 {
+            self.deliver_after(id, deliver);
         }
-        Ok(self.deliver_after(message))
+        Ok(())
     }
 
-    /// Returns the payload of a message that was just delivered, and those of the messages that waited for it.
+    /// Delivers the messages that waited for the message `id`, which was just delivered.
     #[inline(never)]
-    fn deliver_after(&mut self, message: Stamped<T>) -> Vec<T> {
-        // Most deliveries release only a few messages, so the vector rarely grows.
-        let mut payloads = Vec::with_capacity(1 + self.waiting.len().min(15));
-        payloads.push(message.payload);
+    fn deliver_after(&mut self, id: MessageId, mut deliver: impl FnMut(MessageId, T)) {
         // Only a reused incarnation gives two messages one id. `settle` would drop the other, but leave its rank.
         if self.ranks.is_active()
-            && let Some(twin) = self.waiting.remove(message.id)
+            && let Some(twin) = self.waiting.remove(id)
         {
             self.ranks.remove(&twin.message);
         }
-        let deliver = |Held { message, .. }| {
+        let release = |Held { message, .. }| {
             self.ranks.remove(&message);
-            payloads.push(message.payload);
+            deliver(message.id, message.payload);
         };
-        self.waiting.wake(message.id);
-        (self.waiting).settle(&mut self.history, |_, _, _| {}, deliver);
-        payloads
+        self.waiting.wake(id);
+        (self.waiting).settle(&mut self.history, |_, _, _| {}, release);
     }
 
     /// Lets a message wait, unless it is a duplicate.
@@ -298,6 +320,31 @@ impl<T> CausalBuffer<T> {
         self.history.heads()
     }
 
+    /// Returns a test for the messages that every member has delivered, which a log of messages no longer needs.
+    ///
+    /// `reports` has the [heads](Self::heads) that each member has reported, in the order of the members and including
+    /// this one. The test accepts a message only if this buffer has delivered it, and every member had when it made its
+    /// report. Once this buffer has delivered all reported heads, the test accepts all such messages. A waiting message
+    /// does not count, and a member with a missing or empty report has none. Messages that are concurrent with the
+    /// accepted ones can still arrive.
+    ///
+    /// **A member must report the heads of the oldest stored buffer from which it may restart.** If it restarts from an
+    /// older one, or from nothing, it may need discarded messages, and must then copy a peer's state instead.
+    ///
+    /// Takes O(members² + incarnations), and one more walk through the history for each report that names other
+    /// incarnations than the previous one. A call of the test takes O(1).
+    pub fn delivered_by_all<R: AsRef<[MessageId]>>(
+        &self,
+        reports: &[R],
+    ) -> impl Fn(MessageId) -> bool + use<T, R> {
+        let report = |member| reports.get(member).map_or(&[][..], R::as_ref);
+        let common = self.history.common((0..self.members()).map(report));
+        move |id| {
+            let (first, last) = common.seqs(id.origin());
+            first <= id.seq && id.seq <= last
+        }
+    }
+
     /// Returns the vector clock: the number of delivered messages of each member, including this one's own.
     ///
     /// After a [restart](Self::restart) of an outdated copy, buffers with equal clocks can have different messages.
@@ -349,10 +396,11 @@ impl<T> Stamped<T> {
 
 impl<T: Hash> Hash for Stamped<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        // One long write is several times as fast as three short ones for each cause.
-        let words = |id: &MessageId| [id.member.0.into(), id.seq, id.incarnation];
-        let causes = Vec::from_iter(self.causes.iter().map(words));
-        (self.id, causes.as_flattened(), &self.payload).hash(state);
+        // One long write is several times as fast as three short ones for each cause. A member takes the highest bits
+        // of the sequence number, which no realistic number reaches.
+        let words = |id: &MessageId| [u64::from(id.member.0) << 48 ^ id.seq, id.incarnation];
+        let ids = Vec::from_iter(self.causes.iter().chain([&self.id]).map(words));
+        (ids.as_flattened(), &self.payload).hash(state);
     }
 }
 
