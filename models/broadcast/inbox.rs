@@ -10,6 +10,7 @@ use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
 use std::{array, mem};
 
 use concord_broadcast::call::Reason;
@@ -78,7 +79,7 @@ impl Reference {
     /// Applies an action, and returns the answer that it must have.
     fn apply(&mut self, action: Action) -> Answer {
         match action {
-            Action::Receive => self.receive(),
+            Action::Receive => _ = self.receive(),
             Action::Lose => self.lost += 1,
             Action::TryTake | Action::BlockingTake => return self.take(None),
             Action::Poll(task) => {
@@ -103,20 +104,20 @@ impl Reference {
         }
     }
 
-    fn receive(&mut self) {
+    /// Queues the next message, and returns the one that it displaces.
+    fn receive(&mut self) -> Option<u8> {
         self.counts.received += 1;
         if self.is_cancelled {
             self.counts.rejected += 1;
-            return;
+            return None;
         }
         let message = self.counts.received as u8;
         self.queue.push_back((message, mem::take(&mut self.lost)));
-        if self.queue.len() as u64 > CAPACITY.get()
-            && let Some((_, missed)) = self.queue.pop_front()
-        {
-            self.counts.dropped += 1;
-            self.queue[0].1 += missed + 1;
-        }
+        let is_too_full = self.queue.len() as u64 > CAPACITY.get();
+        let (displaced, missed) = self.queue.pop_front_if(|_| is_too_full)?;
+        self.counts.dropped += 1;
+        self.queue[0].1 += missed + 1;
+        Some(displaced)
     }
 
     fn take(&mut self, reason: Option<Reason>) -> Answer {
@@ -377,6 +378,42 @@ impl Calls {
         }
         shell
     }
+
+    /// Compares the other methods that can make the call of `action`, on an inbox of their own.
+    fn compare_alternatives(&self, action: Action) -> Comparison {
+        if !matches!(
+            action,
+            Action::Receive | Action::TryTake | Action::BlockingTake
+        ) {
+            return Ok(());
+        }
+        let shell = self.shell();
+        let inbox = shell.broadcaster.inbox();
+        let mut reference = self.reference.clone();
+        if action == Action::Receive {
+            let next = shell.messages + 1;
+            let mut displaced = Vec::from_iter(inbox.receive_batch(&mut vec![next, next + 1]).1);
+            let mut expected = Vec::from_iter((0..2).filter_map(|_| reference.receive()));
+            shell.check_wake_ups(&reference)?;
+            displaced.extend(inbox.receive_displacing(next + 2).1);
+            expected.extend(reference.receive());
+            compare!("the displaced messages", displaced, expected);
+        } else {
+            let mut batch = Vec::new();
+            // The two actions cover a limit below the capacity, and the capacity itself.
+            let limit = if action == Action::TryTake { 1 } else { 2 };
+            inbox.try_take_batch(&mut batch, limit);
+            let expected = (0..limit).map_while(|_| reference.take(None)?.ok());
+            compare!("the taken batch", batch, Vec::from_iter(expected));
+            let expired = Err(Stop::Caller(Reason::Expired));
+            compare!(
+                "the result of a take whose time has run out",
+                inbox.blocking_take_timeout(Duration::ZERO),
+                reference.take(None).unwrap_or(expired)
+            );
+        }
+        shell.compare_queue(&reference)
+    }
 }
 
 impl Pair for Calls {
@@ -460,6 +497,8 @@ impl Pair for Calls {
         let mut shell = self.shell();
         // With another queue than the reference's, `blocking_take` might never return.
         shell.compare_queue(&self.reference)?;
+        // A failure of the action itself is easier to read, so it is reported first.
+        let alternatives = self.compare_alternatives(action);
         self.past.push(action);
         let was_woken: [bool; TASKS] = array::from_fn(|task| shell.is_woken(task));
         let answer = if story::is_told() {
@@ -480,7 +519,8 @@ impl Pair for Calls {
             wake_ups.count() > self.reference.max_wake_ups(action),
             false
         );
-        shell.check_wake_ups(&self.reference)
+        shell.check_wake_ups(&self.reference)?;
+        alternatives
     }
 
     fn is_witness(&self) -> bool {

@@ -5,7 +5,10 @@ mod queues;
 mod tasks;
 mod threads;
 
+use std::array;
 use std::hint::black_box;
+use std::sync::LazyLock;
+use std::task::{Context, Waker};
 
 use baselines::{
     Channel, Concord, LockFree, Locked, Message, PARKING_LOT, ParkingLot, Std, answers, message,
@@ -15,6 +18,7 @@ use support::rounds::{Rounds, timed};
 use support::survey::{self, CONCORD, Survey};
 
 const CAPACITIES: [usize; 2] = [128, 65_536];
+const BATCH: usize = 32;
 
 const ARRAY: &str = "crossbeam-queue 0.3.14 ArrayQueue";
 const FLUME: &str = "flume 0.12.0";
@@ -49,6 +53,11 @@ fn main() {
     answers::<LockFree>();
     survey::run("broadcast_operations", |survey| {
         one_thread(survey);
+        for capacity in CAPACITIES {
+            let name =
+                format!("receive_batch and try_take_batch, {BATCH} messages, capacity {capacity}");
+            survey.row(&name, |rounds| batches(rounds, capacity));
+        }
         without_waiting(survey);
         tasks::survey(survey);
         threads::survey(survey);
@@ -119,6 +128,60 @@ fn pass(rounds: &mut Rounds<'_>, name: &'static str, queue: impl Queue, batch: u
                 (0..batch).for_each(|number| assert_eq!(take()[0], number));
             }
         })
+    });
+}
+
+/// Passes a batch through each queue. The queues that have no methods for batches pass its messages one by one.
+fn batches(rounds: &mut Rounds<'_>, capacity: usize) {
+    fn singly<Q: Queue>(rounds: &mut Rounds<'_>, name: &'static str, capacity: usize) {
+        let queue = Q::new(capacity);
+        rounds.add_timed(name, move |calls| {
+            let mut take = queue.consumer();
+            timed(|| {
+                for _ in 0..calls {
+                    messages().for_each(|message| queue.send(message));
+                    check((0..BATCH).map(|_| take()));
+                }
+            })
+        });
+    }
+    // Copying a message just after it was built would stall for longer than a batch takes to queue it.
+    fn messages() -> impl Iterator<Item = Message> {
+        static MESSAGES: LazyLock<[Message; BATCH]> =
+            LazyLock::new(|| array::from_fn(|at| message(at as u64)));
+        black_box(&*MESSAGES).iter().copied()
+    }
+    fn check(taken: impl Iterator<Item = Message>) {
+        assert!(taken.map(|message| message[0]).eq(0..BATCH as u64));
+    }
+    for (name, add) in for_each_queue!(singly as Add) {
+        if name != CONCORD {
+            add(rounds, name, capacity);
+        }
+    }
+    let inbox = Concord::new(capacity).0;
+    let (mut batch, mut taken) = (Vec::new(), Vec::new());
+    rounds.add(CONCORD, move || {
+        batch.extend(messages());
+        inbox.receive_batch(&mut batch);
+        inbox.try_take_batch(&mut taken, BATCH);
+        check(taken.drain(..).map(|taken| taken.message));
+    });
+    let flume = Flume::new(capacity);
+    rounds.add("flume 0.12.0 drain", move || {
+        messages().for_each(|message| flume.send(message));
+        check(flume.1.drain());
+    });
+    let (sender, mut receiver) = tokio::sync::mpsc::channel(capacity);
+    let mut taken = Vec::new();
+    rounds.add("tokio 1 mpsc, reserve_many and recv_many", move || {
+        let permits = sender.try_reserve_many(BATCH).expect("it has room");
+        permits
+            .zip(messages())
+            .for_each(|(permit, message)| permit.send(message));
+        let mut context = Context::from_waker(Waker::noop());
+        _ = receiver.poll_recv_many(&mut context, &mut taken, BATCH);
+        check(taken.drain(..));
     });
 }
 

@@ -20,6 +20,7 @@ use std::sync::atomic::{self, AtomicU32};
 pub use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 pub use std::sync::{Arc, MutexGuard, OnceLock};
 use std::sync::{PoisonError, TryLockError};
+use std::time::Duration;
 
 use arc_swap::{ArcSwap, Cache};
 use crossbeam_utils::CachePadded;
@@ -151,6 +152,20 @@ impl Condvar {
     /// Releases the lock, waits for a notification and reacquires the lock. Wake-ups may be spurious.
     pub fn wait<'a, T>(&self, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
         self.0.wait(guard).unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes the lock, and waits for notifications while `condition` holds, but at most for `timeout` in all. It checks
+    /// the condition first and after every wake-up, and keeps the lock from the last check on.
+    ///
+    /// The standard library measures the time, and the shell sees only that the wait has ended.
+    pub fn wait_timeout_while<'a, T>(
+        &self,
+        mutex: &'a Mutex<T>,
+        timeout: Duration,
+        condition: impl FnMut(&mut T) -> bool,
+    ) -> MutexGuard<'a, T> {
+        let waited = self.0.wait_timeout_while(lock(mutex), timeout, condition);
+        waited.unwrap_or_else(PoisonError::into_inner).0
     }
 
     /// Wakes at least one waiting thread, if there is any.

@@ -1,11 +1,12 @@
 //! The state that threads share: the queue, its flags and its counts.
 
 use std::collections::VecDeque;
+use std::mem;
 use std::num::NonZeroU64;
 
 use serde::Serialize;
 
-use super::message::{Abort, Choice, Counts, Dequeued};
+use super::message::{Abort, Choice, Counts, Dequeued, Receipt};
 
 /// A bounded queue that behaves like a Go channel, with a mutex and a cancellable parent context (BRC-2). Each method
 /// is one atomic operation; calls ([`Receive`](crate::call::Receive), [`Next`](crate::call::Next)) are sequences of them.
@@ -177,7 +178,7 @@ impl<M> Channel<M> {
 
     /// Takes the mutex if it is free.
     pub fn try_lock(&mut self) -> bool {
-        !std::mem::replace(&mut self.locked, true)
+        !mem::replace(&mut self.locked, true)
     }
 
     /// Releases the mutex.
@@ -224,6 +225,32 @@ impl<M> Channel<M> {
         Ok(())
     }
 
+    /// Runs a Receive call for each message of `batch`, all in one step, and leaves in `batch` the messages that they
+    /// drop or reject. Returns the receipt of the last call, or `None`, and changes nothing, if the mutex is held.
+    #[inline]
+    pub fn receive_batch(&mut self, batch: &mut Vec<M>) -> Option<Receipt> {
+        if self.locked {
+            return None;
+        }
+        let count = batch.len() as u64;
+        self.counts.received += count;
+        if self.cancelled {
+            self.counts.rejected += count;
+            return Some(Receipt::Rejected);
+        }
+        let room = self.capacity - self.pending.len() as u64;
+        self.pending.extend(batch.drain(..count.min(room) as usize));
+        if batch.is_empty() {
+            return Some(Receipt::Queued);
+        }
+        // The queue is full, so each further message changes places with the oldest.
+        for message in batch {
+            let oldest = self.remove_oldest().expect("the capacity is not zero");
+            self.pending.push_back(mem::replace(message, oldest));
+        }
+        Some(Receipt::DroppedOldest)
+    }
+
     /// Removes the oldest message, and counts it as dropped (R4).
     pub fn remove_oldest(&mut self) -> Option<M> {
         let oldest = self.pending.pop_front()?;
@@ -238,6 +265,22 @@ impl<M> Channel<M> {
         self.counts.returned += 1;
         let missed = self.tell();
         Some(Dequeued { message, missed })
+    }
+
+    /// Appends to `batch` the results of up to `limit` calls of [`Channel::take`], and returns their number.
+    #[inline]
+    pub fn take_batch(&mut self, batch: &mut Vec<Dequeued<M>>, limit: usize) -> usize {
+        let count = self.len().min(limit);
+        let mut rest = count;
+        while rest > 0 && (self.told < self.counts.dropped || !self.gaps.is_empty()) {
+            batch.extend(self.take());
+            rest -= 1;
+        }
+        // No drop or loss is left to report, so the other messages move at once.
+        self.counts.returned += rest as u64;
+        let messages = self.pending.drain(..rest);
+        batch.extend(messages.map(|message| Dequeued { message, missed: 0 }));
+        count
     }
 
     /// Returns the number of dropped or lost messages before the one just taken, and marks them as reported.

@@ -8,11 +8,11 @@
 //! Memory is bounded by the capacity and the greatest number of tasks that have waited together. Once it has grown that
 //! far, neither a message nor a wait allocates.
 
-use std::fmt;
-use std::mem;
 use std::num::NonZeroU64;
+use std::time::Duration;
+use std::{fmt, mem, vec};
 
-use crate::call::{Choice, Choices, Next, Progress, Receive};
+use crate::call::{Choice, Choices, Next, Progress, Reason, Receive};
 use crate::sync::{
     Arc, AtomicU8, AtomicU64, Condvar, Hint, Mutex, MutexGuard, Ordering, is_awaited, let_in, lock,
 };
@@ -237,12 +237,53 @@ impl<M> Inbox<M> {
     /// calls.
     #[inline]
     pub fn receive(&self, message: M) -> Receipt {
+        self.receive_displacing(message).0
+    }
+
+    /// Like [`Inbox::receive`], and at the same cost, but hands back the oldest message instead of dropping it. That
+    /// message still counts as dropped, and as missed.
+    #[inline]
+    pub fn receive_displacing(&self, message: M) -> (Receipt, Option<M>) {
         self.receive_preferring(message, &INTAKE)
+    }
+
+    /// Like [`Inbox::receive_displacing`] for each message of `batch`, but takes the lock once, so that no other call
+    /// comes between them. Wakes a consumer for each message. O(batch).
+    ///
+    /// Returns the receipt of the last message, and the displaced messages, oldest first. They include the first ones
+    /// of a batch that exceeds the capacity. Once they are dropped, `batch` is empty and can be filled again.
+    ///
+    /// ```
+    /// let inbox = concord_broadcast::Inbox::with_capacity(2.try_into()?);
+    /// let mut batch = vec!["a", "b", "c"];
+    /// let (_, displaced) = inbox.receive_batch(&mut batch);
+    /// assert_eq!(displaced.as_slice(), ["a"]);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn receive_batch<'a>(&self, batch: &'a mut Vec<M>) -> (Receipt, vec::Drain<'a, M>) {
+        // The batch is a vector, because an iterator is user code, which must not run under the lock.
+        let count = batch.len();
+        let mut inner = self.lock();
+        let receipt = loop {
+            match inner.channel.receive_batch(batch) {
+                Some(receipt) => break receipt,
+                None => inner = self.wait_for_mutex(inner),
+            }
+        };
+        // If a waker panics, this empties the batch, so that its displaced messages are not queued again.
+        let mut displaced = batch.drain(..);
+        if receipt == Receipt::Rejected {
+            self.release(inner);
+            displaced.by_ref().for_each(drop);
+        } else {
+            self.wake_up_to(count, inner);
+        }
+        (receipt, displaced)
     }
 
     /// Runs a Receive call, on the fast path if possible. Of several ready cases, selects the first in `order`.
     #[inline(always)]
-    pub(crate) fn receive_preferring(&self, message: M, order: &[Choice]) -> Receipt {
+    pub(crate) fn receive_preferring(&self, message: M, order: &[Choice]) -> (Receipt, Option<M>) {
         let choose = preferred(order);
         // Declared before the lock guard, so that message destructors, which are user code, run after it is released.
         let mut receive = Receive::new(message);
@@ -259,8 +300,7 @@ impl<M> Inbox<M> {
             unreachable!("{NEVER}")
         };
         self.wake_one(inner);
-        drop(removed);
-        receipt
+        (receipt, removed)
     }
 
     /// Returns whether a Receive call on a full queue yields the lock, so that a consumer can make room. It does if a
@@ -279,7 +319,7 @@ impl<M> Inbox<M> {
         mut receive: Receive<M>,
         mut inner: Guard<'a, M>,
         choose: impl Fn(Choices) -> Option<Choice>,
-    ) -> Receipt {
+    ) -> (Receipt, Option<M>) {
         let mut removed = None;
         loop {
             match receive.advance(&mut inner.channel, &choose) {
@@ -297,8 +337,7 @@ impl<M> Inbox<M> {
                     } else {
                         self.wake_one(inner);
                     }
-                    drop(removed);
-                    return receipt;
+                    return (receipt, removed);
                 }
                 Progress::Aborted(abort) => panic!("{abort}"),
                 Progress::Parked | Progress::Undecided => {
@@ -329,13 +368,47 @@ impl<M> Inbox<M> {
         NextMessage::new(self).await
     }
 
-    /// Like [`Inbox::take`], but blocks the thread. For a deadline, use a [`Signal`].
+    /// Like [`Inbox::take`], but blocks the thread.
     ///
     /// # Errors
     /// As [`Inbox::take`].
     #[inline]
     pub fn blocking_take(&self) -> Result<Dequeued<M>, Stop> {
         self.take_or_else(Ok, |inner| self.blocking_next(&OFFER, inner))
+    }
+
+    /// Like [`Inbox::blocking_take`], but waits for a message at most for `timeout`. A message that is pending when the
+    /// time runs out is still taken.
+    ///
+    /// # Errors
+    /// As [`Inbox::take`], or else [`Stop::Caller`] with [`Reason::Expired`] after the timeout.
+    pub fn blocking_take_timeout(&self, timeout: Duration) -> Result<Dequeued<M>, Stop> {
+        if let Some(taken) = self.take_or_else(Some, |_| None) {
+            return Ok(taken);
+        }
+        // This thread may have been woken just as its time ran out, so it always looks for a message afterwards.
+        let taken = self.try_next(self.sleep_at_most(timeout))?;
+        taken.ok_or(Stop::Caller(Reason::Expired))
+    }
+
+    /// Appends up to `limit` pending messages to `batch`, oldest first, and returns their number. Takes the lock once,
+    /// for a time linear in that number.
+    ///
+    /// This neither waits nor reports the end. For that, take the first message of a batch in another way:
+    ///
+    /// ```
+    /// let inbox = concord_broadcast::Inbox::with_capacity(100.try_into()?);
+    /// inbox.receive_batch(&mut vec!["a", "b", "c"]);
+    ///
+    /// let mut batch = vec![inbox.blocking_take()?];
+    /// assert_eq!(inbox.try_take_batch(&mut batch, 31), 2);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn try_take_batch(&self, batch: &mut Vec<Dequeued<M>>, limit: usize) -> usize {
+        let mut inner = self.lock();
+        let count = inner.channel.take_batch(batch, limit);
+        self.release(inner);
+        count
     }
 
     /// Like [`Inbox::take`], but returns `None` instead of waiting for a message.

@@ -2,6 +2,7 @@
 
 use std::num::NonZeroU64;
 use std::thread;
+use std::time::Duration;
 
 use concord_broadcast::call::Reason;
 use concord_broadcast::{Inbox, Receipt, Stop};
@@ -75,10 +76,13 @@ fn pending_messages_are_delivered_before_end_of_stream() {
 
 #[test]
 fn blocked_consumer_wakes_on_message_signal_or_cancellation() {
-    for wake in 0..3 {
+    for (wake, has_timeout) in (0..3).flat_map(|wake| [(wake, false), (wake, true)]) {
         let inbox = inbox(1);
         let (consumer, signal) = inbox.with_signal();
-        let waiting = thread::spawn(move || consumer.blocking_take());
+        let waiting = thread::spawn(move || match has_timeout {
+            true => consumer.blocking_take_timeout(Duration::MAX),
+            false => consumer.blocking_take(),
+        });
         match wake {
             0 => drop(inbox.receive(7)),
             1 => signal.set(Reason::Expired),

@@ -40,13 +40,15 @@ fn messages_are_dropped_outside_the_lock() {
         }
         assert_eq!(inbox.receive(message()), receipt);
         assert_eq!(heard.load(Ordering::Relaxed), 2);
+        assert_eq!(inbox.receive_batch(&mut vec![message()]).0, receipt);
+        assert_eq!(heard.load(Ordering::Relaxed), 3);
         drop(inbox.try_take());
 
         // A closed inbox rejects a message without a choice.
         inbox.cancel();
         assert!(inbox.blocking_take().is_err());
         assert_eq!(inbox.receive(message()), Receipt::Rejected);
-        assert_eq!(heard.load(Ordering::Relaxed), 3);
+        assert_eq!(heard.load(Ordering::Relaxed), 4);
     }
 }
 

@@ -1,11 +1,12 @@
-//! Tests the three ways to take a message against a queue, and the law of the counts.
+//! Tests the ways to queue and to take messages against a queue, and the law of the counts.
 
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use common::{cases, check_law};
-use concord_broadcast::{Dequeued, Inbox, Stop};
+use concord_broadcast::{Dequeued, Inbox, Receipt, Stop, call::Reason};
 use proptest::prelude::*;
 
 use super::inbox::inbox_of;
@@ -15,6 +16,9 @@ type Answer = Result<Option<Dequeued<usize>>, Stop>;
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Receive,
+    ReceiveBatch(usize),
+    TakeBatch(usize),
+    TakeTimeout,
     TryTake,
     PollTake,
     BlockingTake,
@@ -22,8 +26,17 @@ enum Step {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let takes = prop::sample::select(vec![Step::TryTake, Step::PollTake, Step::BlockingTake]);
-    prop_oneof![20 => Just(Step::Receive), 15 => takes, 1 => Just(Step::Cancel)]
+    let takes = prop::sample::select(vec![
+        Step::TryTake,
+        Step::PollTake,
+        Step::BlockingTake,
+        Step::TakeTimeout,
+    ]);
+    let batches = prop_oneof![
+        (0..7_usize).prop_map(Step::ReceiveBatch),
+        (0..5_usize).prop_map(Step::TakeBatch)
+    ];
+    prop_oneof![20 => Just(Step::Receive), 15 => takes, 15 => batches, 1 => Just(Step::Cancel)]
 }
 
 /// Polls once, and then drops the future.
@@ -42,12 +55,16 @@ struct Twin {
 }
 
 impl Twin {
-    fn receive(&mut self, message: usize, capacity: usize) {
-        self.queue.extend((!self.is_cancelled).then_some(message));
-        if self.queue.len() > capacity {
-            self.queue.pop_front();
-            self.missed += 1;
+    fn receive(&mut self, message: usize, capacity: usize) -> (Receipt, Option<usize>) {
+        if self.is_cancelled {
+            return (Receipt::Rejected, None);
         }
+        self.queue.push_back(message);
+        if self.queue.len() <= capacity {
+            return (Receipt::Queued, None);
+        }
+        self.missed += 1;
+        (Receipt::DroppedOldest, self.queue.pop_front())
     }
 
     fn take(&mut self) -> Answer {
@@ -71,9 +88,22 @@ proptest! {
         let mut twin = Twin::default();
         for (message, step) in steps.into_iter().enumerate() {
             match step {
-                Step::Receive => {
-                    inbox.receive(message);
-                    twin.receive(message, capacity);
+                Step::Receive => prop_assert_eq!(inbox.receive_displacing(message), twin.receive(message, capacity)),
+                Step::ReceiveBatch(count) => {
+                    let mut batch = Vec::from_iter((1..=count).map(|at| 100 * at + message));
+                    let singles = Vec::from_iter(batch.iter().map(|message| twin.receive(*message, capacity)));
+                    let (receipt, displaced) = inbox.receive_batch(&mut batch);
+                    prop_assert!(singles.last().is_none_or(|last| last.0 == receipt));
+                    prop_assert!(displaced.eq(singles.iter().filter_map(|single| single.1)));
+                }
+                Step::TakeBatch(limit) => {
+                    let mut batch = Vec::new();
+                    prop_assert_eq!(inbox.try_take_batch(&mut batch, limit), batch.len());
+                    prop_assert_eq!(batch, Vec::from_iter((0..limit).map_while(|_| twin.take().ok()?)));
+                }
+                Step::TakeTimeout => {
+                    let expected = twin.take().transpose().unwrap_or(Err(Stop::Caller(Reason::Expired)));
+                    prop_assert_eq!(inbox.blocking_take_timeout(Duration::from_micros(10)), expected);
                 }
                 Step::TryTake => prop_assert_eq!(inbox.try_take(), twin.take()),
                 Step::PollTake => prop_assert_eq!(poll_take(&inbox), twin.take()),

@@ -170,7 +170,7 @@ impl Caller {
         let inbox = self.broadcaster.inbox();
         let returned = match call {
             Call::Receive(message) => {
-                Returned::Received(inbox.receive_preferring(message, &[choice]))
+                Returned::Received(inbox.receive_preferring(message, &[choice]).0)
             }
             Call::Next => Returned::Taken(self.next(choice)),
             Call::Cancel | Call::Signal(_) | Call::Broadcast(_) => {

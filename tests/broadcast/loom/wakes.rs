@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Wake, Waker};
+use std::time::Duration;
 
 use loom::thread::{self, JoinHandle};
 
@@ -106,6 +107,59 @@ fn two_messages_wake_two_of_three_tasks() {
     });
 }
 
+#[test]
+fn batch_wakes_a_thread_or_a_task_for_each_message() {
+    explore("batch", 1_300, Some(3), || {
+        let inbox = Inbox::with_capacity(3.try_into().expect("3 is not zero"));
+        let task = Waiting::on(&inbox);
+        let threads = [(); 2].map(|()| spawn(&inbox, |inbox| take(inbox, Drive::Thread)));
+        inbox.receive_batch(&mut vec![1, 2, 3]);
+        assert!(threads.map(join).iter().all(Result::is_ok));
+        assert_eq!(task.wakes(), 1);
+    });
+}
+
+/// The single message may yield the lock while it holds the mutex, and the batch must not take the place it has freed.
+#[test]
+fn each_message_is_displaced_or_taken_once_and_batches_stay_whole() {
+    both_ways("displaced", 34, None, || {
+        let inbox = inbox();
+        inbox.receive_batch(&mut vec![1, 2]);
+        let producer = spawn(&inbox, |inbox| inbox.receive_displacing(3).1);
+        let mut seen = Vec::from_iter(inbox.receive_batch(&mut vec![4, 5]).1);
+        let mut taken = Vec::new();
+        assert!(inbox.try_take_batch(&mut taken, 3) <= 2, "it is too full");
+        seen.extend(join(producer));
+        inbox.try_take_batch(&mut taken, 3);
+        assert!(inbox.is_empty());
+        let taken = Vec::from_iter(taken.iter().map(|taken| taken.message));
+        assert!(
+            matches!(taken[..], [4, 5] | [5, 3] | [4, 5, 3]),
+            "{taken:?}"
+        );
+        seen.extend(&taken);
+        seen.sort_unstable();
+        assert_eq!(seen, [1, 2, 3, 4, 5]);
+        taken.contains(&3)
+    });
+}
+
+#[test]
+fn thread_whose_time_runs_out_takes_its_message_or_leaves_the_wake_up_to_a_task() {
+    both_ways("timeout", 11, None, || {
+        let inbox = inbox();
+        let task = Waiting::on(&inbox);
+        let consumer = spawn(&inbox, |inbox| inbox.blocking_take_timeout(Duration::MAX));
+        inbox.receive(1);
+        let result = join(consumer);
+        if let Err(stop) = result {
+            assert_eq!(stop, Stop::Caller(Reason::Expired));
+            assert_eq!((task.wakes(), inbox.len()), (1, 1));
+        }
+        result.is_ok()
+    });
+}
+
 /// Nothing polls the task, so the case ends only if the message wakes a waiting thread instead.
 #[test]
 fn message_wakes_a_thread_before_a_task() {
@@ -200,6 +254,20 @@ fn consumer_whose_message_is_stolen_is_woken_by_the_next() {
             is_stolen
         });
     }
+}
+
+#[test]
+fn thread_with_a_timeout_sleeps_again_if_its_message_is_stolen() {
+    both_ways("stolen before the timeout", 140, None, || {
+        let inbox = inbox();
+        let consumer = spawn(&inbox, |inbox| inbox.blocking_take_timeout(Duration::MAX));
+        inbox.receive(1);
+        let stolen = inbox.try_take_batch(&mut Vec::new(), 1);
+        inbox.receive(2);
+        let taken = join(consumer).ok().map(|taken| taken.message);
+        assert!(taken.is_none_or(|message| usize::from(message) == 1 + stolen));
+        taken == Some(2)
+    });
 }
 
 #[test]

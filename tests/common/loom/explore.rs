@@ -109,7 +109,7 @@ pub fn fails<T>(case: impl Fn() -> T + Send + Sync + 'static) -> String {
     message(failure.as_ref())
 }
 
-/// Like `loom::model`, but also tries both answers of each call of [`is_awaited`](crate::sync::is_awaited).
+/// Like `loom::model`, but also tries both answers of each [`is_awaited`](crate::sync::is_awaited) and timed wait.
 pub fn model(case: impl Fn() + Send + Sync + 'static) {
     for_all_answers(case, loom::model);
 }

@@ -9,6 +9,7 @@ mod numbers;
 use std::cell::Cell;
 use std::mem;
 use std::ops::Deref;
+use std::time::Duration;
 
 use crate::primitives::atomic::{AtomicBool, AtomicUsize};
 use crate::primitives::seq_cst as atomic;
@@ -278,6 +279,27 @@ impl Condvar {
             return guard;
         }
         self.inner.wait(guard).expect("a panic ends the execution")
+    }
+
+    /// Takes the lock, and waits while `condition` holds. Each wait ends by the timeout in one search, and only by a
+    /// notification in another, where a lost one is a deadlock.
+    pub fn wait_timeout_while<'a, T>(
+        &self,
+        mutex: &'a Mutex<T>,
+        _: Duration,
+        mut condition: impl FnMut(&mut T) -> bool,
+    ) -> MutexGuard<'a, T> {
+        let mut guard = lock(mutex);
+        let mut has_expired = false;
+        while condition(&mut guard) && !has_expired {
+            has_expired = crate::primitives::either();
+            guard = if has_expired {
+                let_in(mutex, guard)
+            } else {
+                self.wait(guard)
+            };
+        }
+        guard
     }
 
     /// Wakes the thread that has waited longest.

@@ -27,7 +27,8 @@ const EXPIRED: u8 = 2;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// A task needs no signal, because it can drop the future of [`Inbox::take`], as a timeout does.
+/// For the timeout of one call, use [`Inbox::blocking_take_timeout`]. A task needs no signal, because
+/// it can drop the future of [`Inbox::take`], as a timeout does.
 pub struct Signal<M> {
     consumer: Inbox<M>,
 }

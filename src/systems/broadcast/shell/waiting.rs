@@ -8,9 +8,11 @@ use std::any::Any;
 use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::task::Waker;
+use std::time::Duration;
 
 use super::signal::SignalId;
-use super::{Guard, Inbox};
+use super::{Guard, Inbox, Inner, Shared};
+use crate::call::Next;
 use crate::sync::Ordering;
 
 /// The threads that wait in one way. They are interchangeable, so they are only counted.
@@ -50,6 +52,13 @@ impl Threads {
     }
 }
 
+impl<M> Inner<M> {
+    #[inline(always)]
+    fn has_waiters(&self) -> bool {
+        self.spinning.waiting + self.sleeping.waiting > 0 || !self.tasks.is_empty()
+    }
+}
+
 impl<M> Inbox<M> {
     pub(super) fn wait_for_mutex<'a>(&'a self, mut inner: Guard<'a, M>) -> Guard<'a, M> {
         inner.contended = true;
@@ -72,6 +81,27 @@ impl<M> Inbox<M> {
         inner
     }
 
+    /// Takes the lock, and sleeps until a Next call has a ready case or `timeout` has passed.
+    ///
+    /// The loop is inside the primitive, because only that knows how much time remains after a needless wake-up.
+    pub(super) fn sleep_at_most(&self, timeout: Duration) -> Guard<'_, M> {
+        let Shared { inner, ready, .. } = &*self.shared;
+        let mut is_sleeping = false;
+        let mut inner = ready.wait_timeout_while(inner, timeout, |inner| {
+            if is_sleeping {
+                inner.sleeping.leave();
+            }
+            let cases = Next::new().choices(&inner.channel, self.reason());
+            is_sleeping = cases.is_empty();
+            inner.sleeping.waiting += usize::from(is_sleeping);
+            is_sleeping
+        });
+        if is_sleeping {
+            inner.sleeping.leave();
+        }
+        inner
+    }
+
     /// Releases the lock at the end of a call, and wakes the threads that wait for the mutex.
     #[inline(always)]
     pub(super) fn release(&self, mut inner: Guard<'_, M>) {
@@ -87,11 +117,23 @@ impl<M> Inbox<M> {
     /// Releases the lock, and wakes one consumer if any waits.
     #[inline(always)]
     pub(super) fn wake_one(&self, inner: Guard<'_, M>) {
-        if inner.spinning.waiting + inner.sleeping.waiting == 0 && inner.tasks.is_empty() {
-            self.release(inner);
-        } else {
+        if inner.has_waiters() {
             self.wake_first(inner);
+        } else {
+            self.release(inner);
         }
+    }
+
+    /// Releases the lock, and wakes a consumer for each of `count` new messages that is still pending.
+    pub(super) fn wake_up_to<'a>(&'a self, count: usize, mut inner: Guard<'a, M>) {
+        for _ in 0..count.min(inner.channel.len()) {
+            if !inner.has_waiters() || inner.channel.is_empty() {
+                break;
+            }
+            self.wake_first(inner);
+            inner = self.lock();
+        }
+        self.release(inner);
     }
 
     /// A spinning thread is the cheapest to wake. Tasks come last, because a sleeping thread may be the one that would
