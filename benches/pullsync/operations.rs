@@ -15,6 +15,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use range_set_blaze::{RangeSetBlaze, SortedDisjoint as _};
 use roaring::RoaringTreemap;
+use serde::{Serialize, de::DeserializeOwned};
 use support::Times;
 use support::rounds::timed;
 use support::survey::{self, CONCORD, Survey};
@@ -29,6 +30,7 @@ const ROARING: &str = "roaring 0.12.0";
 
 const ALL: Range = 0..=u64::MAX;
 const HUGE: u64 = 1 << 63;
+const VALID: &str = "a set survives its own form";
 
 /// The number of queries in a batch, which is too many for a branch predictor to learn.
 const PROBES: usize = 10_000;
@@ -44,6 +46,8 @@ enum Shape {
     DenseDescending,
     /// Dense ranges in 16 clusters that lie far apart.
     Clustered,
+    /// Single numbers that lie 2 apart on average.
+    DenseSingles,
     /// Single numbers that lie 1,000 apart on average.
     Sparse,
     /// Sparse numbers in ascending order.
@@ -63,6 +67,7 @@ impl Shape {
                 Self::Dense => (below(16 * count), below(16)),
                 Self::DenseHuge | Self::DenseDescending => (HUGE + below(16 * count), below(16)),
                 Self::Clustered => ((below(16) << 40) + below(count), below(16)),
+                Self::DenseSingles => (below(2 * count), 0),
                 Self::Sparse | Self::SparseAscending => (below(1_000 * count), 0),
                 Self::SparseHuge => (below(u64::MAX - (1 << 20)), below(1_000)),
                 Self::Pages => (8 * (at - at.min(u64::from(below(50) == 0))), 7),
@@ -238,6 +243,19 @@ fn complement(ranges: impl Iterator<Item = Range>) -> impl Iterator<Item = Range
     })
 }
 
+fn reloaded<S: Serialize + DeserializeOwned>(set: &S) -> S {
+    let mut bytes = Vec::new();
+    bincode::serialize_into(&mut bytes, set).expect(VALID);
+    bincode::deserialize(&bytes).expect(VALID)
+}
+
+/// Uses roaring's own format, which its support for serde would copy once more.
+fn reloaded_natively(set: &RoaringTreemap) -> RoaringTreemap {
+    let mut bytes = Vec::new();
+    set.serialize_into(&mut bytes).expect(VALID);
+    RoaringTreemap::deserialize_from(&bytes[..]).expect(VALID)
+}
+
 /// Records a row, after it has compared the results of its sides.
 macro_rules! row {
     ($survey:ident, $name:literal, $input:ident; $($side:ident => $work:expr,)+) => {
@@ -249,7 +267,7 @@ macro_rules! row {
     };
 }
 
-/// Measures additions, lookups and gaps, and with `is_whole` all others too.
+/// Measures additions, lookups, gaps and the binary form, and with `is_whole` all others too.
 fn measure(survey: &mut Survey, shape: Shape, count: u64, is_whole: bool) {
     let input = format!("{count} {shape:?}");
     let [added, others] = &[1, 2].map(|seed| shape.ranges(count, seed));
@@ -269,6 +287,11 @@ fn measure(survey: &mut Survey, shape: Shape, count: u64, is_whole: bool) {
         CONCORD => ask(probes, |probe| sum(a().ours.gaps(window(probe)))),
         RANGEMAP => ask(probes, |probe| sum(a().map.gaps(&window(probe)))),
         BLAZE => ask(probes, |probe| sum(blaze_gaps(&a().blaze, window(probe)))),
+    );
+    row!(survey, "write and read bincode", input;
+        CONCORD => reloaded(&a().ours),
+        RANGEMAP => reloaded(&a().map),
+        ROARING => reloaded_natively(&a().roaring),
     );
     if is_whole {
         measure_queries(survey, &input, a(), probes);
@@ -346,6 +369,11 @@ fn measure_pairs(survey: &mut Survey, input: &str, a: &Sets, others: &[Range]) {
             BLAZE => sum(a().blaze.ranges() & b.blaze.ranges()),
             ROARING => (&a().roaring & &b.roaring).checksum(),
         );
+        row!(survey, "difference", input;
+            CONCORD => sum(a().ours.difference(&b.ours)),
+            BLAZE => sum(a().blaze.ranges() - b.blaze.ranges()),
+            ROARING => (&a().roaring - &b.roaring).checksum(),
+        );
     }
     row!(survey, "merge into a copy", input;
         CONCORD => changed(&a().ours, &[&b.ours], |set, other| set.merge(other)),
@@ -400,7 +428,6 @@ fn measure_values(survey: &mut Survey, input: &str, a: &Sets, added: &[Range]) {
         rounds.add(BLAZE, move || hasher().hash_one(&a().blaze));
     });
 
-    const VALID: &str = "a set survives its own form";
     survey.row(&format!("write JSON, {input}"), |rounds| {
         rounds.add(CONCORD, || serde_json::to_vec(&a().ours));
         rounds.add(RANGEMAP, || serde_json::to_vec(&a().map));
@@ -422,11 +449,7 @@ fn measure_values(survey: &mut Survey, input: &str, a: &Sets, added: &[Range]) {
         rounds.add(CONCORD, || {
             IntervalSet::decode(a().ours.encode().as_bytes()).expect(VALID)
         });
-        rounds.add(ROARING, || {
-            let mut bytes = Vec::new();
-            a().roaring.serialize_into(&mut bytes).expect(VALID);
-            RoaringTreemap::deserialize_from(&bytes[..]).expect(VALID)
-        });
+        rounds.add(ROARING, || reloaded_natively(&a().roaring));
     });
 }
 
@@ -460,6 +483,7 @@ fn main() {
             (Shape::SparseHuge, 1_000, true),
             (Shape::DenseHuge, 100_000, true),
             (Shape::DenseDescending, 50_000, false),
+            (Shape::DenseSingles, 100_000, false),
             (Shape::Clustered, 50_000, false),
             (Shape::Sparse, 50_000, true),
             (Shape::SparseAscending, 50_000, false),

@@ -254,6 +254,10 @@ impl Checked {
             ("gaps", set.gaps(from..=to).eq(missing)),
             ("intersection", set.intersection(&range_as_set).eq(held)),
             (
+                "difference",
+                set.difference(&range_as_set).eq(outside.iter().cloned()),
+            ),
+            (
                 "remove",
                 rest.len() == size_outside && rest.iter().eq(outside),
             ),

@@ -1,12 +1,12 @@
 //! The dense form of an interval set: a bitmap over a window of numbers. A change only flips bits. Summary bitmaps let
 //! searches skip full and empty words.
 
-use std::ops;
+use std::{iter, ops};
 
 use super::list::Range;
 
 /// The number of bits in a word.
-const WORD: usize = u64::BITS as usize;
+pub(super) const WORD: usize = u64::BITS as usize;
 
 /// The maximum average number of words per range at which a set becomes a bitmap. A range in a list takes two words.
 const DENSE: usize = 4;
@@ -44,17 +44,42 @@ impl Bits {
         // A window only grows upwards, so it begins with some room below.
         let from = from.saturating_sub((last - from) / 4).max(start);
         let base = from - from % WORD as u64;
-        let mut bits = Self {
-            floor: first.0.min(base),
+        let mut bits = Self::empty(first.0.min(base), base);
+        bits.resize((last - base) as usize / WORD + 1);
+        Some(bits)
+    }
+
+    /// Returns the set of `floor..base` and of the bits of `words`, which begin at `base`. Returns `None` if there is no
+    /// word, or a number lies outside `start..=u64::MAX`. O(words).
+    pub(super) fn of(start: u64, floor: u64, base: u64, words: Vec<u64>) -> Option<Self> {
+        let lowest_bit = u64::from(words.first()?.trailing_zeros()).min(WORD as u64 - 1);
+        base.checked_add((WORD * words.len() - 1) as u64)?;
+        if floor < base && floor < start || base + lowest_bit < start {
+            return None;
+        }
+        let mut bits = Self::empty(floor, base);
+        bits.words = words;
+        bits.resize(bits.words.len());
+        // This counts the ranges, and builds the summaries.
+        bits.overlay(start, iter::empty());
+        Some(bits)
+    }
+
+    fn empty(floor: u64, base: u64) -> Self {
+        Self {
+            floor,
             base,
             words: Vec::new(),
             taken: Vec::new(),
             lacking: Vec::new(),
-            count: usize::from(first.0 < base),
+            count: usize::from(floor < base),
             changes: 0,
-        };
-        bits.resize((last - base) as usize / WORD + 1);
-        Some(bits)
+        }
+    }
+
+    /// Returns the words that hold `from..=to`, which must lie in the window.
+    pub(super) fn words(&self, from: u64, to: u64) -> &[u64] {
+        &self.words[self.word_of(from)..=self.word_of(to)]
     }
 
     /// Adds the numbers from `start` on that `others` have in their windows and in this one. O(words).

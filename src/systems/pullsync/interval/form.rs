@@ -140,7 +140,7 @@ impl IntervalSet {
 }
 
 /// Returns the numbers of all `sets` from `start` on as one bitmap, or `None` if their ranges are too sparse.
-fn bitmap(start: u64, sets: &[&IntervalSet]) -> Option<Box<Bits>> {
+pub(super) fn bitmap(start: u64, sets: &[&IntervalSet]) -> Option<Box<Bits>> {
     let ranges_up_to = |set, end| {
         let ranges =
             IntervalSet::ranges_in(set, start, end).take_while(move |range| range.0 <= end);

@@ -1,4 +1,4 @@
-//! Iteration over a set, its gaps and its intersections, and sets from iterators.
+//! Iteration over a set, its gaps, intersections and differences, and sets from iterators.
 
 use std::ops::RangeInclusive;
 use std::{iter, slice, vec};
@@ -61,6 +61,44 @@ impl IntervalSet {
                 let (from, to) = (a.0.max(b.0), a.1.min(b.1));
                 if from <= to {
                     return Some(from..=to);
+                }
+            }
+        })
+    }
+
+    /// Returns the ranges of the numbers that are in this set but not in `other`, in ascending order. Costs as much as
+    /// [`Self::intersection`].
+    ///
+    /// ```
+    /// use concord_pullsync::IntervalSet;
+    ///
+    /// let offered = IntervalSet::from_iter([1..=5, 8..=9]);
+    /// let synced = IntervalSet::from_iter([4..=8]);
+    /// assert_eq!(Vec::from_iter(offered.difference(&synced)), [1..=3, 9..=9]);
+    /// ```
+    #[inline]
+    pub fn difference(&self, other: &Self) -> impl Iterator<Item = RangeInclusive<u64>> {
+        let (mut ours, mut theirs) = (self.all_ranges(), other.all_ranges());
+        let (mut our_next, mut their_next) = (ours.next(), theirs.next());
+        iter::from_fn(move || {
+            loop {
+                let (from, to) = our_next?;
+                let Some(cut) = their_next.filter(|cut| cut.0 <= to) else {
+                    our_next = ours.next();
+                    return Some(from..=to);
+                };
+                if cut.1 < from {
+                    their_next = theirs.next_reaching(from, other);
+                    continue;
+                }
+                // The cut overlaps our range. The part above it may meet further cuts.
+                our_next = if cut.1 < to {
+                    Some((cut.1 + 1, to))
+                } else {
+                    ours.next_reaching(cut.1, self)
+                };
+                if from < cut.0 {
+                    return Some(from..=cut.0 - 1);
                 }
             }
         })

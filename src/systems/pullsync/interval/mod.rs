@@ -5,6 +5,7 @@
 
 mod bits;
 mod blocks;
+mod compact;
 mod form;
 mod iterators;
 mod list;
@@ -49,7 +50,7 @@ use union::union;
 /// ```
 ///
 /// The set ignores numbers below its *start limit*, which is 0 for a default or a collected set. They are neither
-/// members nor gaps. Equality, hashing and serialization (as text) depend only on that limit and on the numbers. A
+/// members nor gaps. Equality, hashing and serialization depend only on that limit and on the numbers. A
 /// reversed `RangeInclusive` is empty, as elsewhere in Rust.
 ///
 /// # Complexity
@@ -373,19 +374,24 @@ impl fmt::Debug for IntervalSet {
     }
 }
 
-/// Serializes the set as its encoded text.
+/// Serializes the set as a string: its encoded text in a human-readable format, and otherwise a compact form, which
+/// lists the distances between the ends of the ranges, or is a bitmap if they are many and close together. O(n).
 impl Serialize for IntervalSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&self.encode())
+        if serializer.is_human_readable() {
+            serializer.serialize_str(&self.encode())
+        } else {
+            serializer.serialize_str(&compact::encode(self))
+        }
     }
 }
 
-/// Deserializes the set from its encoded text. Unlike [`IntervalSet::decode`], this refuses ranges that no set writes:
-/// those below the start limit, and those that do not follow the previous range after a gap.
+/// Deserializes the set from either string, in any format. Unlike [`IntervalSet::decode`], this refuses ranges that no
+/// set writes: those below the start limit, and those that do not follow the previous range after a gap. O(n).
 impl<'de> Deserialize<'de> for IntervalSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        text::decode_canonical(text.as_bytes()).map_err(D::Error::custom)
+        // The string tells its form, because serde's buffers for flattened fields and enums always claim to be readable.
+        compact::decode(&String::deserialize(deserializer)?).map_err(D::Error::custom)
     }
 }
 

@@ -67,7 +67,13 @@ proptest! {
             add(&mut listed, from.max(limits[0]), to);
         }
         prop_assert!(set.is_consistent());
-        prop_assert!(set.ranges().eq(listed));
+        prop_assert!(set.ranges().eq(listed.iter().copied()));
+
+        let string = compact::encode(&set);
+        let loaded = compact::decode(&string).unwrap();
+        prop_assert!(loaded.is_consistent() && loaded == set);
+        set.replace(Form::listed(listed));
+        prop_assert_eq!(compact::encode(&set), string, "the form in memory has changed the string");
     }
 }
 
@@ -366,4 +372,22 @@ fn neighbouring_blocks_are_joined_at_half_the_capacity() {
         blocked.insert(0, ranges[48 - left].0);
         assert_eq!(sizes(&blocked), expected);
     }
+}
+
+#[test]
+fn compact_decoder_returns_only_consistent_sets() {
+    let samples = [
+        set(3, [(5, 900), (u64::MAX - 1, u64::MAX)]),
+        set(0, singles(0, 1_000, 70)),
+        set(70, singles(70, 9, 70)),
+        set(1, singles(1 << 40, 2, 70).chain([(9, 1 << 40)])),
+        set(0, singles(u64::MAX - 138, 2, 70)),
+    ];
+    fuzzer::Fuzzer::new(samples.iter().map(compact::encode)).run_text(|string| {
+        let loaded = compact::decode(string).inspect(|set| {
+            assert!(set.is_consistent());
+            assert_eq!(compact::decode(&compact::encode(set)).unwrap(), *set);
+        });
+        loaded.is_ok()
+    });
 }

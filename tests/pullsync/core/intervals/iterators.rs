@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use common::formats::assert_loads_as;
+use common::formats::{Format, assert_loads_as};
 use common::{assert_refused, assert_round_trip, cases, check_law};
 use concord_pullsync::IntervalSet;
 use proptest::prelude::*;
@@ -103,17 +103,56 @@ proptest! {
     fn set_survives_every_format(
         start in prop_oneof![0..5_u64, any::<u64>(), Just(u64::MAX)],
         ranges in prop::collection::vec(range(), 0..4),
-        // Their text can exceed the 4,096 bytes that a CBOR reader buffers.
-        numbers in prop_oneof![Just(vec![]), prop::collection::vec(any::<u64>(), 0..400)],
+        // Their string can exceed the 4,096 bytes that a CBOR reader buffers.
+        numbers in prop_oneof![Just(vec![]), prop::collection::vec(any::<u64>(), 0..600)],
     ) {
         let mut set = IntervalSet::new(start);
         set.extend(ranges);
         set.extend(numbers);
         assert_loads_as(&set, &set);
+
+        /// Serde buffers the contents of this enum, and then reports every format as human-readable.
+        #[derive(serde::Deserialize)]
+        #[serde(untagged)]
+        enum Buffered {
+            Set(IntervalSet),
+        }
+        let Buffered::Set(loaded) = Format::Cbor.reload(&set).unwrap();
+        prop_assert_eq!(loaded, set);
     }
 }
 
-/// Every release has serialized a set as one string.
+#[test]
+fn compact_form_is_stable() {
+    let odd = (0..96).map(|at| (129 + 2 * at, 129 + 2 * at));
+    let dense = super::set(1, &Vec::from_iter(odd.chain([(5, 127)])));
+    let bitmap = "\x02\x01\x02\x7b\x01".to_owned() + &"\x2a".repeat(24) + &"\x70".repeat(8);
+    for (set, string) in [(sample(), "\x01\x01\0\x02\x02\x5d\x01"), (dense, &bitmap)] {
+        assert_eq!(Format::Bincode.reload::<String>(&set).unwrap(), string);
+        assert_loads_as(&string, &set);
+    }
+}
+
+#[test]
+fn invalid_compact_form_is_refused() {
+    // The low 60 bits of a number, and a word that has only its lowest bit.
+    let (ones, word) = ("\x7f".repeat(10), format!("\x01{}", "\0".repeat(15)));
+    for (flaw, string) in [
+        ("half a range", "\x01\0\0".to_owned()),
+        ("a number of 65 bits", format!("\x01{ones}\x10")),
+        ("a range above 2^64", format!("\x01{ones}\x0f\0\x01")),
+        ("half a word", format!("\x02\0\0\0{word}\0")),
+        ("a bit below the limit", format!("\x02\x01\0\0{word}")),
+        ("a range below it", format!("\x02\x01\x01\x40\x01{word}")),
+    ] {
+        let error = Format::Bincode
+            .reload::<IntervalSet>(&string)
+            .expect_err(flaw);
+        assert!(error.to_string().starts_with("byte "), "{flaw}: {error}");
+    }
+}
+
+/// Earlier releases wrote the text in binary formats too.
 #[test]
 fn stored_string_loads_in_every_format() {
     let expected = IntervalSet::from_iter([1..=3, 1 << 40..=u64::MAX - 1]);

@@ -1,4 +1,4 @@
-//! Compares removal, the count, the tests of a range and intersection with a vector of flags.
+//! Compares removal, the count, the tests of a range, intersection and difference with a vector of flags.
 
 use std::ops::RangeInclusive;
 
@@ -97,6 +97,10 @@ proptest! {
             let both = grid.ranges(all, |cell| twins[0][cell] && twins[1][cell]);
             prop_assert_eq!(&Vec::from_iter(sets[0].intersection(&sets[1])), &both);
             prop_assert_eq!(&Vec::from_iter(sets[1].intersection(&sets[0])), &both);
+            for (one, other) in [(0, 1), (1, 0)] {
+                let only = grid.ranges(all, |cell| twins[one][cell] && !twins[other][cell]);
+                prop_assert_eq!(Vec::from_iter(sets[one].difference(&sets[other])), only);
+            }
 
             let mut merged = sets[at].clone();
             merged.merge(&sets[1 - at]);
