@@ -11,7 +11,7 @@ use concord::systems::counter::Direction;
 
 use super::baselines::{BareMap, CounterMap, Locked, TrackedMap};
 use super::server::new_folder;
-use super::workload::{Counters, LONG_SAMPLE, Operation, SIZES, Timed, Workload, compare};
+use super::workload::{BATCH, Counters, LONG_SAMPLE, Operation, SIZES, Timed, Workload, compare};
 
 const WORKS: &str = "the disk works";
 
@@ -130,6 +130,15 @@ pub(crate) fn table() {
                     ("without the value", blind),
                     ("bare map", limit),
                 ],
+            );
+            let locked = &mut Workload::new(Locked::<CounterMap<true>>::default(), size);
+            // The first read of a key loads it, which is not timed.
+            ours.time(Operation::Read, (size / BATCH) as u64);
+            row(
+                "`SharedCounter::read`",
+                size,
+                Operation::Read,
+                [("", ours), ("locked map", locked), ("bare map", limit)],
             );
         });
     }
