@@ -75,14 +75,17 @@ impl Fixture {
             priority: total,
             total,
         };
-        let entries = keys
-            .into_iter()
-            .map(|key| (format!("/STATS/{key}"), version));
+        let entry = |key| (format!("/STATS/{key}"), version);
+        let entries: Entries = keys.into_iter().map(entry).collect();
+        let cache = &mut self.cache;
+        let mut keys = cache.parse(&entries);
+        let known = cache.stored_versions(&entries, &mut keys);
+        let unknown = known.iter().filter(|version| version.is_none());
+        assert_eq!(cache.unknown(&entries, &mut keys).len(), unknown.count());
         let message = Message::Merge {
-            entries: entries.collect(),
+            entries,
             depth: None,
         };
-        let cache = &mut self.cache;
         let Ok((merge, _)) =
             self.replica
                 .receive_cached(origin("b"), message, None, cache, &self.table);

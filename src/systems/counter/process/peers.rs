@@ -105,7 +105,7 @@ impl<S: Store> Process<S> {
             let mut cache = self.staging.cache();
             let parsed = incoming.parse(&mut cache);
             parsed.map_or_else(Entries::default, |(entries, keys)| {
-                entries.unknown(&cache.stored_versions(entries, keys))
+                cache.unknown(entries, keys)
             })
         });
         let has_more =

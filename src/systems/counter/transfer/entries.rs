@@ -273,12 +273,16 @@ impl Entries {
         (self.key(index), self.versions[index])
     }
 
+    pub(super) fn versions(&self) -> &[Version] {
+        &self.versions
+    }
+
     pub(super) fn into_versions(self) -> Vec<Version> {
         self.versions
     }
 
     /// Returns the entries whose stored version is not `known`.
-    pub fn unknown(&self, known: &[Option<Version>]) -> Self {
+    pub(super) fn unknown(&self, known: &[Option<Version>]) -> Self {
         let mut unknown = Self::default();
         for (index, _) in known
             .iter()

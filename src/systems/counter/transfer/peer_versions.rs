@@ -140,8 +140,13 @@ impl PeerVersions {
         self.max_lanes = max_lanes;
     }
 
+    /// Returns whether [`Self::get`] knows all versions of this writer.
+    pub(super) fn is_complete(&self, writer: WriterId) -> bool {
+        self.writers[writer.0 as usize].is_complete
+    }
+
     /// Returns the stored version of an entry of the counter at `position`, if it is known.
-    #[inline]
+    #[inline(always)]
     pub(super) fn get(
         &self,
         position: u32,
@@ -150,8 +155,7 @@ impl PeerVersions {
     ) -> Option<Version> {
         let (page, index) = self.locate(position);
         let Some(lane) = self.find(position, writer, direction) else {
-            let is_absent = self.writers[writer.0 as usize].is_complete;
-            return is_absent.then(Version::default);
+            return self.is_complete(writer).then(Version::default);
         };
         let cell = self.pages[page][lane][index];
         Some(Version {
@@ -161,7 +165,7 @@ impl PeerVersions {
     }
 
     /// Records the stored version of an entry of the counter at `position`, or else that it is unknown.
-    #[inline]
+    #[inline(always)]
     pub(super) fn set(
         &mut self,
         position: u32,
@@ -205,7 +209,7 @@ impl PeerVersions {
     }
 
     /// Returns the lane that has this entry.
-    #[inline]
+    #[inline(always)]
     fn find(&self, position: u32, writer: WriterId, direction: Direction) -> Option<usize> {
         let (page, index) = self.locate(position);
         let lanes = self.pages.get(page)?;
@@ -219,6 +223,7 @@ impl PeerVersions {
 
     /// Returns a lane whose cell the writer may overwrite: a free one, a new one, or that of a writer that has been
     /// silent for longer.
+    #[inline(never)]
     fn claim(&mut self, position: u32, writer: WriterId) -> Option<usize> {
         let (page, index) = self.locate(position);
         if self.pages.len() <= page {

@@ -46,7 +46,7 @@ impl Record {
     }
 
     /// Adds an entry of the last writer.
-    #[inline]
+    #[inline(always)]
     pub(super) fn push_count(&mut self, direction: Direction, path: &[u8], version: Version) {
         let tag = match direction {
             Direction::Incr => INCR,
@@ -55,6 +55,7 @@ impl Record {
         self.push_version(tag, path, version);
     }
 
+    #[inline(always)]
     fn push_version(&mut self, tag: u8, key: &[u8], version: Version) {
         let shared = shared_len(&self.last_key, key);
         let rest = &key[shared..];

@@ -162,7 +162,7 @@ impl Slot {
     }
 
     /// Replaces the total of one sub-counter in the other generations' sum. A new sub-counter has the `old` total 0.
-    #[inline]
+    #[inline(always)]
     pub(super) fn replace_other(&mut self, direction: Direction, old: u64, new: u64) {
         let number = Field::Others.of(direction);
         let sum = (self.others(direction) + u128::from(new)).saturating_sub(old.into());

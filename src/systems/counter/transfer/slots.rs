@@ -79,16 +79,22 @@ impl Slots {
 
     #[inline(always)]
     pub(super) fn find_hashed(&self, hash: u64, path: &str) -> Option<u32> {
-        let is_match = |position: &u32| path::is_same(self[*position].path(), path.as_bytes());
-        let found = self.index.find(hash, is_match).copied();
-        found.or_else(|| self.find_unmigrated(hash, path))
+        // The first candidate is nearly always right. The index would call a comparison instead of inlining it.
+        match self.index.find(hash, |_| true) {
+            Some(&first) if path::is_same(self[first].path(), path.as_bytes()) => Some(first),
+            _ => self.search(hash, path),
+        }
     }
 
     // Not inlined, so that the lookup of a cached counter stays small.
+    #[cold]
     #[inline(never)]
-    fn find_unmigrated(&self, hash: u64, path: &str) -> Option<u32> {
+    fn search(&self, hash: u64, path: &str) -> Option<u32> {
         let is_match = |position: &u32| self[*position].path() == path.as_bytes();
-        self.old_index.find(hash, is_match).copied()
+        let found = self.index.find(hash, is_match);
+        found
+            .or_else(|| self.old_index.find(hash, is_match))
+            .copied()
     }
 
     /// Adds a slot for a path that has none, and returns its position.
@@ -160,7 +166,7 @@ impl Slots {
     }
 
     /// Makes a change that may move a slot to the heap.
-    #[inline]
+    #[inline(always)]
     pub(super) fn resize(&mut self, position: u32, change: impl FnOnce(&mut Slot)) {
         let slot = &mut self[position];
         let before = slot.heap_bytes();

@@ -141,16 +141,20 @@ impl Keys {
     pub(crate) fn record(&self, entries: &Entries) -> Record {
         let mut record = Record::default();
         let mut last_writer = "";
+        let mut last_id = WrittenBy::Unlisted;
         for (key, (store_key, version)) in self.keys.iter().zip(entries.iter()) {
             let Some(key) = key else {
                 record.push_entry(store_key, version);
                 continue;
             };
             let path = key.path(store_key);
-            let writer = &store_key[PATH_OFFSET + path.len() + usize::from(!path.is_empty())..];
-            if writer != last_writer {
-                record.push_writer(writer);
-                last_writer = writer;
+            // Only unlisted writers share an id, so the others need no comparison of names.
+            if key.writer != last_id || last_id == WrittenBy::Unlisted {
+                let writer = &store_key[PATH_OFFSET + path.len() + usize::from(!path.is_empty())..];
+                if writer != last_writer {
+                    record.push_writer(writer);
+                }
+                (last_writer, last_id) = (writer, key.writer);
             }
             record.push_count(key.direction, path.as_bytes(), version);
         }
@@ -220,6 +224,20 @@ impl Cache {
         })
     }
 
+    /// Returns the entries that are worth [prefetching](Replica::prefetch), because the cache lacks their stored versions.
+    pub fn unknown(&self, entries: &Entries, keys: &mut Keys) -> Entries {
+        let is_known = |key: Key| match key.writer {
+            WrittenBy::Own => !self.is_forked,
+            WrittenBy::Peer(id) => self.peer_versions.is_complete(id),
+            WrittenBy::Unlisted => false,
+        };
+        // The merge finds each counter anyway, and searches the table for any version that is missing after all.
+        if self.has_all() && keys.keys.iter().all(|key| key.is_some_and(is_known)) {
+            return Entries::default();
+        }
+        entries.unknown(&self.stored_versions(entries, keys))
+    }
+
     /// Returns the table's version of each entry, where the cache knows it.
     pub fn stored_versions(&self, entries: &Entries, keys: &mut Keys) -> Vec<Option<Version>> {
         // In two short loops, the cache misses of neighboring entries overlap.
@@ -245,7 +263,7 @@ impl Cache {
     }
 
     /// Returns the table's version of an entry of a cached counter, or `None` if the cache does not know it.
-    #[inline]
+    #[inline(always)]
     fn stored_version(&self, position: u32, key: &Key) -> Option<Version> {
         let slot = &self.slots[position];
         match key.writer {
@@ -256,7 +274,7 @@ impl Cache {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn find(&self, key: &Key, store_key: &str) -> Option<u32> {
         self.slots.find_hashed(key.hash, key.path(store_key))
     }
@@ -329,18 +347,20 @@ impl Cache {
     /// Records that the `changed` entries have replaced the `previous` versions in the table.
     fn raise_entries(&mut self, changed: &Entries, keys: &Keys, previous: &[Version]) {
         self.limit_peer_versions();
-        for ((key, (store_key, new)), old) in keys.keys.iter().zip(changed.iter()).zip(previous) {
+        let versions = changed.versions().iter().zip(previous);
+        for (index, (key, (&new, old))) in keys.keys.iter().zip(versions).enumerate() {
             let Some(key) = key else {
                 continue;
             };
             // An earlier entry may have brought the counter into the cache.
-            let cached = key.position.or_else(|| self.find(key, store_key));
+            let find = || self.find(key, changed.key(index));
+            let cached = key.position.or_else(find);
             if old.total == 0 && new.total > 0 {
                 self.total_counters +=
                     u64::from(cached.is_some_and(|position| self.slots[position].is_zero()));
             }
-            let Some(position) = cached.or_else(|| self.admit(key.direction, key.path(store_key)))
-            else {
+            let admit = || self.admit(key.direction, key.path(changed.key(index)));
+            let Some(position) = cached.or_else(admit) else {
                 continue;
             };
             self.slots.resize(position, |slot| {
