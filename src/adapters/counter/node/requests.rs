@@ -320,7 +320,7 @@ impl SharedCounter {
     }
 
     /// Adds an amount to a counter for the next commit. Returns the new sums if the cache alone knows them.
-    #[inline]
+    #[inline(always)]
     fn stage(
         &self,
         direction: Direction,
@@ -347,7 +347,7 @@ impl SharedCounter {
 
     /// Returns the signed value of a counter, or `None` if it has no counts. Unlike `try_read`, it does not pin the key
     /// in memory.
-    #[inline]
+    #[inline(always)]
     fn get(&self, key: &str) -> Result<Option<i128>, RequestError> {
         self.ensure_readable(key)?;
         if self.staging.is_live(key) {
@@ -373,7 +373,7 @@ pub(super) struct TracedCounter {
 impl TracedCounter {
     /// Stages a count, and traces it as one that becomes durable only at a later commit. Returns the new sums if they
     /// can replace a read, which a trace would have to record.
-    #[inline]
+    #[inline(always)]
     pub(super) fn stage(
         &self,
         direction: Direction,
@@ -386,6 +386,7 @@ impl TracedCounter {
         let Some(trace) = &self.trace else {
             return self.counter.stage(direction, key, amount);
         };
+        std::hint::cold_path();
         let args = json!({"key": key, "by": amount, "deferred": true});
         let admit = || self.counter.admit(direction, key, amount);
         let stage = || self.counter.stage(direction, key, amount).map(drop);
@@ -433,6 +434,7 @@ impl TracedCounter {
         Ok(clamped(self.get(key)?))
     }
 
+    #[inline(always)]
     fn get(&self, key: &str) -> Result<Option<i128>, RequestError> {
         match &self.trace {
             Some(trace) => trace.read(key, || self.counter.get(key))?,

@@ -40,7 +40,7 @@ impl<S: Store> Process<S> {
     ///
     /// `process` is a `&mut Process`, or the lock through which threads share one. A count of a cached key does not take
     /// that lock, so it never waits for the disk.
-    #[inline]
+    #[inline(always)]
     pub fn count(
         process: impl LockProcess<S>,
         direction: Direction,
@@ -55,6 +55,7 @@ impl<S: Store> Process<S> {
         {
             return Ok(staging.add(cached, direction, key, amount));
         }
+        std::hint::cold_path();
         let key = DataKey::parse(key).map_err(Error::Key)?;
         process.with_process(|process| process.check_and_count(direction, &key, amount))
     }

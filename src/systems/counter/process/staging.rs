@@ -117,7 +117,7 @@ impl Staging {
     }
 
     /// Returns the sums of a counter if it is cached. They lack the uncommitted counts of a [live](Self::is_live) key.
-    #[inline]
+    #[inline(always)]
     pub fn try_read(&self, key: &str) -> Option<[u128; 2]> {
         Some(self.cache().get(key)?.sums())
     }
