@@ -6,7 +6,7 @@ use std::thread;
 
 use concord_counter::Generation;
 use concord_counter::process::{self, Append, Fold};
-use concord_counter::transfer::{Config, Record, Table, Ticket, Visitor};
+use concord_counter::transfer::{Action, Config, Record, Table, Ticket, Visitor};
 use concord_counter::wal::Checkpoint;
 
 use super::commit::CommitError;
@@ -33,7 +33,8 @@ pub(super) struct FileStore {
 impl FileStore {
     pub(super) fn new(disk: CounterDatabase, config: &Config, memory: Memory) -> Self {
         let (writer, seed) = (config.writer(), config.hash_seed as u64);
-        let filters = Filters::new(memory.filters(), counter_prefix, writer.as_bytes(), seed);
+        let filters = Filters::new(memory.filters(), counter_prefix, writer.as_bytes(), seed)
+            .with_subgroups(Action::lookup_prefix);
         Self {
             snapshot: OnceCell::new(),
             filters: Arc::new(filters),

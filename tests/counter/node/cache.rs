@@ -14,6 +14,7 @@ use concord_adapters::Durability;
 use concord_adapters::counter::{self, Cursor, Limits, Node, Options, Requests};
 use concord_adapters::peers::Peer;
 use concord_counter::{DataKey, Direction};
+use concord_stats::{Op, Returns};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use tempfile::TempDir;
@@ -79,6 +80,32 @@ fn listing_publishes_in_slices_and_survives_the_first_eviction_and_a_restart() {
     assert_eq!(list_from(&requests, publishing), keys);
     restarted.shutdown().unwrap();
     node.shutdown().unwrap();
+}
+
+#[test]
+fn likes_match_a_map_across_folds_and_restarts() {
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed());
+    let folder = TempDir::new().unwrap();
+    let mut likes = BTreeMap::new();
+    for _ in 0..2 {
+        // With this memory, the entries of about 50 likes make a sorted run.
+        let node = start(folder.path(), "a", 500_000, None);
+        let (posts, mut requests) = (node.posts(), node.requests());
+        for _ in 0..sized(400, 4000) {
+            let number = rng.random_range(0..300);
+            let (tweet, user) = ("post".into(), number.to_string().into());
+            let is_liked = !likes.contains_key(&number) || rng.random();
+            likes.insert(number, u64::from(is_liked));
+            let op = if is_liked {
+                Op::Like { tweet, user }
+            } else {
+                Op::Unlike { tweet, user }
+            };
+            let returned = requests.stage_action(&posts, op).unwrap();
+            assert_eq!(returned, Returns::Count(likes.values().sum()));
+        }
+        node.shutdown().unwrap();
+    }
 }
 
 #[test]

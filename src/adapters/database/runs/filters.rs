@@ -24,6 +24,8 @@ pub(crate) struct Filters {
     max_bytes: usize,
     /// Returns a key without its last part.
     group: fn(&[u8]) -> &[u8],
+    /// Returns a second prefix by which a key can be looked up, if it has one.
+    subgroup: fn(&[u8]) -> Option<&[u8]>,
     own_suffix: Vec<u8>,
     /// Keeps clients from choosing keys for which every filter matches.
     seed: u64,
@@ -48,9 +50,15 @@ impl Filters {
             by_run: Mutex::default(),
             max_bytes,
             group,
+            subgroup: |_| None,
             own_suffix: own_suffix.to_vec(),
             seed,
         }
+    }
+
+    /// Lets lookups also name the prefixes that `subgroup` returns, as if they were groups.
+    pub(crate) fn with_subgroups(self, subgroup: fn(&[u8]) -> Option<&[u8]>) -> Self {
+        Self { subgroup, ..self }
     }
 
     /// Creates the filter of a run that will grow to `run_bytes`. It takes at most a third of the remaining memory,
@@ -65,14 +73,16 @@ impl Filters {
 
     /// Adds the keys of a chunk to the filter of its run, if that has one.
     pub(super) fn add(&self, run: u64, chunk: &[u8]) {
-        let hashes = chunk::records(chunk).map(|record| {
+        let hash = |bytes| xxh3_64_with_seed(bytes, self.seed);
+        let mut hashes = Vec::new();
+        for record in chunk::records(chunk) {
             let key = &chunk[record.key];
             let group = (self.group)(key);
             let is_own = key[group.len()..] == self.own_suffix;
-            xxh3_64_with_seed(if is_own { key } else { group }, self.seed)
-        });
+            hashes.push(hash(if is_own { key } else { group }));
+            hashes.extend((self.subgroup)(key).map(hash));
+        }
         // In a loop of their own, the cache misses of the insertions overlap.
-        let hashes = Vec::from_iter(hashes);
         if let Some(filter) = locked(&self.by_run).get_mut(&run) {
             hashes.into_iter().for_each(|hash| filter.insert(hash));
         }

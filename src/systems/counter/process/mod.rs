@@ -41,7 +41,9 @@ pub use store::{Append, Fold, Store};
 use super::shell::{Counted, Live};
 use crate::path::KeyHasher;
 use crate::sync::Arc;
-use crate::transfer::{Cache, Config, Entries, Replica, RootDigest, Table, Ticket, Version};
+use crate::transfer::{
+    Action, Cache, Config, Entries, Replica, RootDigest, Table, Ticket, Version,
+};
 use crate::{DataKey, Direction};
 
 /// The result of a call on a process with the store `S`.
@@ -179,14 +181,17 @@ impl<S: Store> Process<S> {
         let alerts = Alerts::default();
         let mut cache = Cache::new(replica.config(), budget.counters);
         let mut root_digest = RootDigest::default();
+        let mut has_actions = false;
         storage.scan("", &mut |key, version| {
             cache.preload(key, version);
+            has_actions |= Action::lookup_prefix(key.as_bytes()).is_some();
             root_digest.replace(key, Version::default(), version);
             alerts.note_total(version.total);
             ControlFlow::Continue(())
         })?;
         cache.end_preload(&storage)?;
-        if !cache.has_all() {
+        // The cache has no entries of actions.
+        if !cache.has_all() || has_actions {
             storage.store.expect_lookups()?;
         }
         replica.set_root_digest(root_digest);

@@ -72,7 +72,7 @@ pub trait Store: Table {
     /// Destroys the secret of a ticket, and returns whether it still existed.
     fn revoke_ticket(&mut self, ticket: Ticket) -> bool;
 
-    /// Prepares for frequent lookups of single counters.
+    /// Prepares for frequent lookups of single counters and actions.
     fn expect_lookups(&self) -> Result<(), Self::Error> {
         Ok(())
     }

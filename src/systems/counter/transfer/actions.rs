@@ -150,6 +150,17 @@ impl Action {
         Ok(was_added && tags.all(|(key, priority)| !is_live(priority) && !is_void(key, priority)))
     }
 
+    /// Returns the prefix by which the entry of an action is [looked up](Table::scan_counter): that of all tags of its
+    /// id, or the whole key of a count entry. Returns `None` for any other store key.
+    #[inline]
+    pub fn lookup_prefix(key: &[u8]) -> Option<&[u8]> {
+        let Some(tag) = key.strip_prefix(TAGS.as_bytes()) else {
+            return key.ends_with(SHARED.as_bytes()).then_some(key);
+        };
+        let id_len = tag.iter().position(|byte| *byte == b'/')?;
+        Some(&key[..=TAGS.len() + id_len])
+    }
+
     /// Returns the action to which an entry belongs, if any.
     fn of_entry(key: &str) -> Option<Self> {
         let (rest, last) = key.strip_suffix(SHARED)?.rsplit_once('/')?;
@@ -375,7 +386,22 @@ fn read<T: Table>(table: &T, actions: &[Action]) -> Result<Entries, T::Error> {
         .iter()
         .flat_map(|action| action.count_keys().into_iter().chain([action.tag_prefix()]));
     let prefixes = prefixes.map(|prefix| (prefix, Version::default()));
-    table::lookup_prefixes(table, &prefixes.collect())
+    let prefixes: Entries = prefixes.collect();
+    if actions.len() > 1 {
+        return table::lookup_prefixes(table, &prefixes);
+    }
+    // A client's action is mostly new. The filters of a store then spare these scans all reads of its sorted runs.
+    let mut found = Entries::default();
+    for (prefix, _) in prefixes.iter() {
+        table.scan_counter(prefix, &mut |key, version| {
+            if !key.starts_with(prefix) {
+                return ControlFlow::Break(());
+            }
+            found.push(key, version);
+            ControlFlow::Continue(())
+        })?;
+    }
+    Ok(found)
 }
 
 /// Returns the node that has counted the recorded actions of a counter. That is `node`, unless only others have counted

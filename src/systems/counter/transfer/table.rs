@@ -22,7 +22,8 @@ pub trait Table {
     /// If the entries cannot be read.
     fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Self::Error>;
 
-    /// Like [`Table::scan`] from the `prefix` of a counter. Entries of other counters may be missing or outdated.
+    /// Like [`Table::scan`] from the `prefix` of a counter, or from [one of an action](super::Action::lookup_prefix).
+    /// Entries that have another such prefix may be missing or outdated.
     fn scan_counter(&self, prefix: &str, visit: &mut Visitor<'_>) -> Result<(), Self::Error> {
         self.scan(prefix, visit)
     }
