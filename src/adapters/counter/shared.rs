@@ -67,7 +67,7 @@ pub struct Offline;
 /// ```
 ///
 /// A key must be [in normal form](DataKey::parse), so that different keys never name one counter. Only its leading
-/// slash is optional.
+/// slash is optional. The empty key and `/` both name the root, which is a counter like any other.
 ///
 /// The keys of its handles, writers and readers stay in memory, and each commit scans their counts. For an unbounded
 /// number of keys, use the [`Requests`](super::Requests) of a node.
@@ -235,6 +235,7 @@ impl SharedCounter {
     }
 
     /// Fails if the value of a key could depend on entries that the node has lost and not yet fetched again.
+    #[inline(always)]
     pub(super) fn ensure_readable(&self, key: &str) -> Result<(), CallError> {
         let is_refused = self.signals.is_repairing.load(Relaxed)
             && self.locked().replica.refuses_read(&DataKey::parse(key)?);
@@ -320,7 +321,7 @@ impl SharedCounter {
     /// [`Options::on_damage`](super::Options) starts. [`SharedCounter::try_read`] returns the error instead, and
     /// [`DataKey::parse`] checks a key that comes from a user.
     pub fn read(&self, key: &str) -> u64 {
-        self.reader(key).value()
+        self.try_read(key).unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Like [`SharedCounter::read`], but returns an error instead of panicking.
@@ -329,7 +330,8 @@ impl SharedCounter {
     /// If the database cannot be read, or with [`CallError::Key`] or [`CallError::Repairing`].
     pub fn try_read(&self, key: &str) -> Result<u64, CallError> {
         self.ensure_readable(key)?;
-        self.know(key).map(|reader| reader.value())
+        let loaded = self.staging.live().try_read(key);
+        loaded.map_or_else(|| Ok(self.know(key)?.value()), Ok)
     }
 
     /// Returns once everything this thread counted before is durable. Threads that call it meanwhile

@@ -98,6 +98,7 @@ proptest! {
                     let [name, path, _] = KEYS[key];
                     let key = DataKey::new(name);
                     prop_assert_eq!(live.read(&key), merged.value(path));
+                    prop_assert_eq!(live.try_read(name), Some(merged.value(path)));
                     prop_assert_eq!(live.reader(&key).value(), merged.value(path));
                 }
                 Op::Flush(succeeds) => {

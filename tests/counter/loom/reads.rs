@@ -309,6 +309,7 @@ fn loaded_key_has_its_sums() {
             assert_eq!(other.read(&key()), 3, "read before the load");
             was_loaded
         });
+        assert!(matches!(live.try_read("k"), None | Some(3)), "unloaded");
         live.load(&key(), [5, 2]);
         assert_eq!(live.read(&key()), 3, "read before the load");
         there.join().expect("a panic ends the case")

@@ -101,6 +101,17 @@ impl Live {
         self.find(key.as_str()).map_or(0, |cell| cell.value())
     }
 
+    /// Like [`Self::read`] for the key `name`, if it was [loaded](Self::load). It saves the two atomic operations with
+    /// which a [`Reader`] is created and dropped.
+    #[inline]
+    pub fn try_read(&self, name: &str) -> Option<u64> {
+        let path = path::strip(name);
+        let hash = self.hasher().hash(path.as_bytes());
+        let table = lock(&self.shared.table);
+        let cell = table.find(path, hash)?;
+        cell.loaded.get().map(|()| cell.value())
+    }
+
     /// Returns whether `key` was counted or read through this table.
     pub(crate) fn contains(&self, key: &str) -> bool {
         self.find(key).is_some()
@@ -160,7 +171,7 @@ impl Live {
     fn find(&self, name: &str) -> Option<Arc<Cell>> {
         let path = path::strip(name);
         let hash = self.hasher().hash(path.as_bytes());
-        lock(&self.shared.table).find(path, hash)
+        lock(&self.shared.table).find(path, hash).cloned()
     }
 
     /// Returns a key cache for a new writer: that of a dropped writer, or an empty one.
@@ -174,14 +185,15 @@ impl Live {
 }
 
 impl CellIndex {
-    fn find(&self, path: &str, hash: u64) -> Option<Arc<Cell>> {
-        let is_it = |at: &usize| path::strip(self.cells[*at].key.as_str()) == path;
-        let at = self.index.find(hash, is_it)?;
-        Some(Arc::clone(&self.cells[*at]))
+    #[inline]
+    fn find(&self, path: &str, hash: u64) -> Option<&Arc<Cell>> {
+        let mut cells = self.index.iter_hash(hash).map(|at| &self.cells[*at]);
+        cells.find(|cell| path::is_same(&cell.key.as_str().as_bytes()[1..], path.as_bytes()))
     }
 
     fn intern(&mut self, key: &DataKey, hash_of_key: u64, shared: &Shared) -> Arc<Cell> {
         self.find(path::strip(key.as_str()), hash_of_key)
+            .cloned()
             .unwrap_or_else(|| {
                 let place = self.cells.len();
                 let cell = Cell::new(key.clone(), place, Arc::clone(&shared.counts));
