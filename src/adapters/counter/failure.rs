@@ -31,7 +31,7 @@ pub enum OpenError {
 #[non_exhaustive]
 pub enum CallError {
     /// The database failed; the counter must be reopened.
-    #[error("{applied}: {source}; open the counter again")]
+    #[error("{applied}: {}; open the counter again", without_advice(source))]
     Database {
         /// Whether the call took effect before the database failed.
         applied: Applied,
@@ -73,6 +73,11 @@ pub enum CallError {
     /// The key is not in normal form (CTR-2).
     #[error(transparent)]
     Key(#[from] KeyError),
+}
+
+/// Returns the message of a database's error without its own advice, which that of a counter replaces.
+fn without_advice(error: &Error) -> String {
+    error.to_string().replace("; open the file again", "")
 }
 
 impl From<process::Error<Error>> for CallError {

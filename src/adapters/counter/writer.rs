@@ -77,9 +77,11 @@ impl SharedWriter {
     /// Counts one in the process instead of this thread's own memory, because only the process can refuse an overflow.
     #[cold]
     fn count_checked(&self, direction: Direction, key: &str) -> Result<(), CallError> {
-        // A bad key is reported as such even if the counter is closed.
-        DataKey::parse(key)?;
-        let engine = self.engine.upgrade().ok_or(CallError::Stopped)?;
+        let Some(engine) = self.engine.upgrade() else {
+            // A bad key is reported as such even if the counter is closed.
+            DataKey::parse(key)?;
+            return Err(CallError::Stopped);
+        };
         // The commit that takes this writer's other counts also takes this one.
         Process::count(&mut locked(&engine).process, direction, key, 1)?;
         Ok(())

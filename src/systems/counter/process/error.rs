@@ -58,7 +58,7 @@ impl fmt::Display for Applied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::No => "not applied",
-            Self::Unknown => "possibly applied (reopen and read to find out)",
+            Self::Unknown => "possibly applied (read to find out)",
             Self::Partly => "merged in part, harmless to repeat",
         })
     }
