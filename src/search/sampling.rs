@@ -106,7 +106,8 @@ impl Display for Sampling {
             write!(f, "{walks} of up to {operations} and {nodes}")?;
         }
         write!(f, ", seed {}", self.seed)?;
-        match self.faults.as_deref() {
+        // Without a walk, the list is empty whatever the scenario allows.
+        match self.faults.as_deref().filter(|_| self.walks > 0) {
             Some([]) => write!(f, "; no crashes or network faults")?,
             Some(faults) => write!(f, "; with {}", faults.join(", "))?,
             None => {}
@@ -132,6 +133,23 @@ impl Display for FindingGroup {
         match &*self.cause {
             "" => Ok(()),
             cause => write!(f, " ({})", crate::readable::visible(cause)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn absence_of_faults_is_reported_only_after_a_walk() {
+        for walks in [0, 1] {
+            let sampling = Sampling {
+                walks,
+                faults: Some(Vec::new()),
+                ..Sampling::default()
+            };
+            assert_eq!(sampling.to_string().contains("no crashes"), walks > 0);
         }
     }
 }

@@ -18,10 +18,11 @@ Options:
   -h, --help  prints this text
 
 Exit codes:
-  0  every property holds, and every seeded bug is caught
-  1  a property is violated or not reached, or a seeded bug is missed
-  2  the usage is invalid, or the address or the output is unavailable
-  3  an `eventually` property is undecided
+  0    every property holds, and every seeded bug is caught
+  1    a property is violated or not reached, or a seeded bug is missed
+  2    the usage is invalid, or the address or the output is unavailable
+  3    an `eventually` property is undecided
+  101  the core or the model has panicked, or does not compile
 
 Subjects and their sizes:
 ";

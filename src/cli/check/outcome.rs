@@ -87,7 +87,7 @@ impl Plan {
     }
 
     /// Reports the runs that have ended before an error, so that the error of one model hides no violation of another.
-    /// The JUnit file gets all of them, and the text output gets the failed ones.
+    /// The JUnit file gets all of them, and the console gets the failed ones.
     fn print_partial_report(
         &self,
         mut runs: Vec<Run>,
@@ -99,7 +99,11 @@ impl Plan {
         }
         runs.retain(|run| run.judgement() == Judgement::Fail);
         // With `--format json`, standard output may hold only a document, and a check that ends in an error has none.
-        if self.check.format == Format::Human && !self.check.quiet {
+        if self.check.format == Format::Json {
+            for run in &runs {
+                console.error(format_args!("{} has failed its check", run.name()));
+            }
+        } else if !self.check.quiet {
             console.print(self.failures(&runs, console))?;
         }
         Ok(())

@@ -340,10 +340,15 @@ fn later_error_of_the_node_loses_no_violation() {
 
 #[test]
 fn error_of_a_later_model_hides_no_violation() {
-    let broken = overflowing(|| abort_check("the node has exited"));
-    let models = vec![model("lossy", lossy_announcers()), model("other", broken)];
-    let output = command(models, "check --threads 1", 2);
-    assert!(output.contains("converges is violated in"), "{output}");
+    for (format, expected) in [
+        ("human", "converges is violated in"),
+        ("json", "has failed"),
+    ] {
+        let broken = overflowing(|| abort_check("the node has exited"));
+        let models = vec![model("lossy", lossy_announcers()), model("other", broken)];
+        let output = command(models, &format!("check --threads 1 --format {format}"), 2);
+        assert!(output.contains(expected), "{output}");
+    }
 }
 
 /// Node 0 ticks every 10 ms with a numbered timer, and greets node 1. Node 1 fails 95 ms after its call.
