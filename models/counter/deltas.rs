@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use concord_checker::registry::Precompiled;
 use concord_counter::{CounterDelta, CounterEntry, Direction};
-use concord_counter::{Generation, PnCounters, SavedCounters};
+use concord_counter::{Generation, PnCounters, ReplyCursor, SavedCounters};
 use concord_model_harness::lockstep::{self, Comparison, Pair, SeededBug, compare};
 use concord_model_harness::story;
 use concord_model_harness::violation::{braced, joined};
@@ -109,8 +109,12 @@ impl Replica {
     }
 
     /// Returns the reply of `from` in the smallest parts.
-    fn parts(&self, from: &Self) -> impl Iterator<Item = CounterDelta> + use<> {
-        from.counters.changes_in_parts(&self.counters.summary(), 0)
+    fn parts(&self, from: &Self) -> Vec<CounterDelta> {
+        let mut cursor = ReplyCursor::default();
+        let parts = from
+            .counters
+            .changes_in_parts(&self.counters.summary(), 0, &mut cursor);
+        parts.collect()
     }
 
     fn merge_part(&mut self, part: &CounterDelta, from: &Self) {
@@ -170,8 +174,14 @@ impl Replica {
         compare!(subject(), pulled.sums(), pulled.expected_sums(), sums_text);
         // Each limited reply has one entry, so the pulls must not repeat any before they have brought all.
         let mut limited = self.clone();
+        let mut cursor = ReplyCursor::default();
         for _ in self.parts(peer) {
-            if let Some(first) = limited.parts(peer).next() {
+            let summary = limited.counters.summary();
+            if let Some(first) = peer
+                .counters
+                .changes_in_parts(&summary, 0, &mut cursor)
+                .next()
+            {
                 limited.merge_part(&first, peer);
             }
         }
@@ -403,11 +413,7 @@ impl Pair for Ring {
         // Each replica pulls only from its predecessor in the ring.
         for (from, to) in [(0, 1), (1, 2), (2, 0)] {
             actions.push(Action::Pull { from, to });
-            if self.replicas[to]
-                .parts(&self.replicas[from])
-                .nth(1)
-                .is_some()
-            {
+            if self.replicas[to].parts(&self.replicas[from]).len() > 1 {
                 actions.extend([0, 1].map(|part| Action::PullPart { from, to, part }));
             }
         }
@@ -452,8 +458,8 @@ impl Pair for Ring {
                     &"one missing total",
                 );
                 let sender = self.replicas[from].clone();
-                let part = self.replicas[to].parts(&sender).nth(part);
-                self.replicas[to].merge_part(&part.expect("it was offered"), &sender);
+                let parts = self.replicas[to].parts(&sender);
+                self.replicas[to].merge_part(&parts[part], &sender);
             }
             Action::Restart { has_backup } => self.restart(has_backup),
         }

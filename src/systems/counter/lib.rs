@@ -44,7 +44,7 @@ pub use concord_wal as wal;
 pub use keys::{DataKey, Direction, Generation, KeyError, MAX_AMOUNT};
 pub use pn_counters::{
     CounterDelta, CounterEntries, CounterEntry, CounterHandle, CounterSummary, EntryError,
-    OverflowError, PnCounters, RestartError, SavedCounters, UnsupportedKeyError,
+    OverflowError, PnCounters, ReplyCursor, RestartError, SavedCounters, UnsupportedKeyError,
 };
 #[doc(inline)]
 pub use process::Process;

@@ -28,11 +28,11 @@ use std::{iter, mem};
 use clock::Clock;
 pub use conversion::{EntryError, UnsupportedKeyError};
 pub use delta::{CounterDelta, CounterEntries, CounterEntry};
-use group::{Group, SenderId, Writer};
+use group::{Group, Writer};
 pub use handle::CounterHandle;
 use key_map::{KeyId, KeyMap};
 use maxima::Maxima;
-use ranges::Name;
+pub use parts::ReplyCursor;
 pub use saved::{RestartError, SavedCounters};
 use sub_counter::{Slot, SubCounter, SubCounters, join};
 pub use summary::CounterSummary;
@@ -88,8 +88,6 @@ pub struct PnCounters {
     ids: BTreeMap<Writer, WriterId>,
     /// The sub-counters that have changed since the last delta.
     changed: Vec<SubCounterId>,
-    /// The last entry of each peer's reply in parts, until the counts of its writer are complete.
-    cursors: BTreeMap<SenderId, (Writer, Name)>,
 }
 
 /// The state of a key, beside the sub-counters of other writers. The arrays are indexed by [`Direction`].
@@ -150,7 +148,6 @@ impl PnCounters {
             ids: BTreeMap::from([(writer.clone(), OWN)]),
             writers: vec![KnownWriter::new(writer)],
             changed: Vec::new(),
-            cursors: BTreeMap::new(),
         }
     }
 
@@ -264,14 +261,6 @@ impl PnCounters {
             self.merge_entries(writer, group);
             let clock = &mut self.writers[writer as usize].clock;
             clock.finish_merge(before, &group.covers);
-            if let Some(sender) = group.sender {
-                let (key, direction) = group.name(group.entries.last().expect("no group is empty"));
-                let cursor = (group.writer.clone(), (key.into(), direction));
-                self.cursors.insert(sender, cursor);
-            }
-            if clock.complete_prefix().is_some() && !self.cursors.is_empty() {
-                self.cursors.retain(|_, cursor| cursor.0 != group.writer);
-            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use common::formats::Format;
 use common::{assert_distinct, assert_round_trip, cases, seed};
-use concord_counter::{CounterDelta, CounterSummary, Generation, PnCounters};
+use concord_counter::{CounterDelta, CounterSummary, Generation, PnCounters, ReplyCursor};
 use fuzzer::Fuzzer;
 use proptest::prelude::*;
 use rand::SeedableRng as _;
@@ -25,6 +25,19 @@ fn with_pages(number: u8, pages: usize) -> PnCounters {
 
 fn count(counters: &mut PnCounters, page: usize) {
     counters.increment(&format!("grün/{page}"), 1).unwrap();
+}
+
+/// Returns the whole reply of `from` to `to`.
+fn parts(from: &PnCounters, to: &PnCounters, max_bytes: usize) -> Vec<CounterDelta> {
+    Vec::from_iter(from.changes_in_parts(&to.summary(), max_bytes, &mut ReplyCursor::default()))
+}
+
+/// Returns a reply that is limited to one datagram.
+fn limited(from: &PnCounters, to: &PnCounters, cursor: &mut ReplyCursor) -> CounterDelta {
+    let first = from
+        .changes_in_parts(&to.summary(), DATAGRAM, cursor)
+        .next();
+    first.unwrap_or_default()
 }
 
 /// Returns the greatest size of a message in the binary formats.
@@ -52,7 +65,7 @@ proptest! {
         a.merge(&with_pages(2, 50).snapshot());
         let mut b = replica(3);
         let mut lost = CounterDelta::default();
-        let parts = Vec::from_iter(a.changes_in_parts(&b.summary(), max_bytes));
+        let parts = parts(&a, &b, max_bytes);
         for (part, is_lost) in parts.iter().rev().zip(is_lost.into_iter().cycle()) {
             prop_assert!(size(part) <= max_bytes);
             if is_lost {
@@ -80,8 +93,8 @@ fn summary_fits_a_datagram_after_any_losses_and_hides_none_of_them() {
     let mut a = with_pages(1, 3_000);
     a.merge(&with_pages(2, 3_000).snapshot());
     let mut b = replica(3);
-    for part in a.changes_in_parts(&b.summary(), 200).step_by(2) {
-        b.merge(&part);
+    for part in parts(&a, &b, 200).iter().step_by(2) {
+        b.merge(part);
     }
     assert!((1_000..=1_200).contains(&size(&b.summary())));
     b.merge(&a.changes_since(&b.summary()));
@@ -101,22 +114,39 @@ fn limited_replies_bring_the_counts_behind_a_gap_that_nobody_can_fill() {
         peer
     });
     let mut follower = replica(4);
-    for peer in peers.iter().cycle().take(20) {
-        let first = peer.changes_in_parts(&follower.summary(), DATAGRAM).next();
-        follower.merge(&first.unwrap_or_default());
+    let mut cursors = [ReplyCursor::default(), ReplyCursor::default()];
+    for peer in [0, 1].repeat(10) {
+        follower.merge(&limited(&peers[peer], &follower, &mut cursors[peer]));
     }
     assert!(follower.snapshot().iter().eq(changes.iter().skip(2)));
 }
 
 #[test]
-fn busy_keys_do_not_keep_the_others_from_a_limited_reply() {
+fn busy_or_filtered_keys_do_not_keep_the_others_from_a_limited_reply() {
     let mut a = with_pages(1, 1_000);
     let mut b = replica(2);
+    let mut cursor = ReplyCursor::default();
     for _ in 0..20 {
         (0..1_000).for_each(|page| count(&mut a, page));
-        b.merge(&a.changes_in_parts(&b.summary(), DATAGRAM).next().unwrap());
+        let mut part = limited(&a, &b, &mut cursor);
+        part.retain(|entry| entry.key() >= "grün/9");
+        b.merge(&part);
     }
-    assert_eq!(b.len(), 1_000);
+    assert_eq!(b.len(), 111);
+}
+
+#[test]
+fn summaries_fit_a_datagram_while_25_writers_are_fetched_at_once() {
+    let mut peers =
+        Vec::from_iter((1..=25).map(|it| (with_pages(9 * it, 300), ReplyCursor::default())));
+    let mut follower = replica(0);
+    for _ in 0..4 {
+        for (peer, cursor) in &mut peers {
+            assert!(size(&follower.summary()) <= DATAGRAM);
+            follower.merge(&limited(peer, &follower, cursor));
+        }
+    }
+    assert_eq!(follower.snapshot().len(), 25 * 300);
 }
 
 /// The middle replica relays, and is never complete while the first one counts.
@@ -132,7 +162,7 @@ fn traffic_follows_the_changes_and_the_losses() {
             count(&mut nodes[0], random.random_range(0..PAGES));
         }
         for (from, to) in [(0, 1), (1, 2), (2, 1), (1, 0)] {
-            for part in nodes[from].changes_in_parts(&nodes[to].summary(), 300) {
+            for part in parts(&nodes[from], &nodes[to], 300) {
                 sent.push((round, part.len()));
                 if !random.random_bool(0.1) {
                     nodes[to].merge(&part);
@@ -156,9 +186,7 @@ fn replicas_with_different_summaries_are_not_equal() {
         count(&mut writer, page);
         writer.take_changes()
     });
-    let mut parts = writer.changes_in_parts(&CounterSummary::default(), 0);
-    let part = parts.nth(2).unwrap();
-    // The replicas differ in their prefixes, and in their cursors.
+    let part = parts(&writer, &replica(2), 0).remove(2);
     let replicas = [[&first, &third], [&third, &first], [&first, &part]].map(|deltas| {
         let mut replica = replica(2);
         deltas.into_iter().for_each(|delta| replica.merge(delta));
@@ -177,7 +205,7 @@ fn replicas_with_different_summaries_are_not_equal() {
 fn fuzz_packed_messages() {
     let a = with_pages(1, 20);
     let mut b = replica(2);
-    let part = a.changes_in_parts(&b.summary(), 150).nth(1).unwrap();
+    let part = parts(&a, &b, 150).remove(1);
     b.merge(&part);
     Fuzzer::new([postcard::to_vec(&part).unwrap()]).run(|bytes| {
         let decoded = postcard::from_bytes::<CounterDelta>(bytes);
@@ -188,7 +216,10 @@ fn fuzz_packed_messages() {
     Fuzzer::new([postcard::to_vec(&b.summary()).unwrap()]).run(|bytes| {
         let decoded = postcard::from_bytes::<CounterSummary>(bytes);
         decoded
-            .map(|it| a.changes_in_parts(&assert_round_trip(&it), 150).count())
+            .map(|it| {
+                a.changes_in_parts(&assert_round_trip(&it), 150, &mut ReplyCursor::default())
+                    .count()
+            })
             .is_ok()
     });
 }

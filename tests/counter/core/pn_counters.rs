@@ -9,7 +9,7 @@ use concord_base::map::SortedMap;
 use concord_counter::transfer::{Entries, Replica, Version};
 use concord_counter::{
     CounterDelta, CounterEntry, CounterSummary, DataKey, Direction, Generation, PnCounters,
-    SavedCounters,
+    ReplyCursor, SavedCounters,
 };
 use fuzzer::Fuzzer;
 use prop::sample::Index;
@@ -166,6 +166,7 @@ proptest! {
         let mut files = nodes.each_ref().map(|(counters, twin)| (SavedCounters::from(counters), twin.clone()));
         // All replicas share these handles.
         let mut handles = KEYS.map(|key| nodes[0].0.handle(key));
+        let mut cursor = ReplyCursor::default();
         let mut network = vec![(CounterDelta::default(), BTreeSet::new())];
         let mut summaries = vec![(CounterSummary::default(), BTreeSet::new())];
         for (time, (node, step)) in steps.into_iter().enumerate() {
@@ -202,7 +203,7 @@ proptest! {
                     let delta = counters.changes_since(summary);
                     let operations = twin.operations(&delta);
                     prop_assert!(twin.known.difference(known).all(|lacking| operations.contains(lacking)));
-                    let parts = Vec::from_iter(counters.changes_in_parts(summary, bytes));
+                    let parts = Vec::from_iter(counters.changes_in_parts(summary, bytes, &mut cursor));
                     prop_assert_eq!(parts.iter().map(CounterDelta::len).sum::<usize>(), delta.len());
                     prop_assert!(CounterDelta::from_iter(parts.iter().flatten()).iter().eq(&delta));
                     network.push((delta, operations));
@@ -296,7 +297,7 @@ proptest! {
             assert_loads_as(&saved, &saved);
             assert_loads_as(&counters.snapshot(), &counters.snapshot());
             let mut behind = replica("behind", 9);
-            for part in counters.changes_in_parts(&behind.summary(), 0).step_by(2) {
+            for part in counters.changes_in_parts(&behind.summary(), 0, &mut ReplyCursor::default()).step_by(2) {
                 assert_loads_as(&part, &part);
                 behind.merge(&part);
             }

@@ -90,9 +90,6 @@ impl fmt::Debug for CounterDelta {
             if !group.covers.is_default() {
                 write!(f, " covering {:?} of {:?}", group.covers, group.writer)?;
             }
-            if let Some(sender) = group.sender {
-                write!(f, " from {sender}")?;
-            }
         }
         Ok(())
     }

@@ -11,7 +11,6 @@ impl PartialEq for PnCounters {
         let sizes = |it: &Self| (it.len(), it.writers.len(), it.changed.len());
         if sizes(self) != sizes(other)
             || self.writers[OWN as usize].writer != other.writers[OWN as usize].writer
-            || self.cursors != other.cursors
         {
             return false;
         }
@@ -61,7 +60,6 @@ impl Hash for PnCounters {
             let KnownWriter { writer, clock, .. } = &self.writers[id as usize];
             (writer, id == OWN, digests, &clock.partial).hash(state);
         }
-        self.cursors.hash(state);
     }
 }
 
@@ -76,9 +74,6 @@ impl fmt::Debug for PnCounters {
         let prefixes = Vec::from_iter(prefixes.filter(|it| !it.1.is_default()));
         if !prefixes.is_empty() {
             fields.field("prefixes", &prefixes);
-        }
-        if !self.cursors.is_empty() {
-            fields.field("cursors", &self.cursors);
         }
         fields.finish()
     }

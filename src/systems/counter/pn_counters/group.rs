@@ -21,9 +21,6 @@ pub(super) struct Writer {
     pub(super) generation: Generation,
 }
 
-/// A hash of the writer of a replica that sends replies in parts.
-pub(super) type SenderId = u32;
-
 /// The entries of one writer, so that a merge looks it up only once. In a delta, groups and entries are sorted, and no
 /// group is empty.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -34,8 +31,6 @@ pub(super) struct Group {
     pub(super) entries: Vec<Entry>,
     /// This is the default outside a reply.
     pub(super) covers: Ranges<Cover>,
-    /// In a reply of several parts, the replica that should go on after the last of these entries.
-    pub(super) sender: Option<SenderId>,
 }
 
 /// The state of one sub-counter of a writer.
@@ -86,7 +81,6 @@ impl Group {
             entries: entries.collect(),
             keys,
             covers: Ranges::default(),
-            sender: None,
         }
     }
 
@@ -118,7 +112,6 @@ impl Group {
             &self.writer,
             entries.clone().map(|it| (self.name(it), it.version)),
         );
-        part.sender = self.sender;
         if self.covers.is_default() {
             return part;
         }
@@ -184,7 +177,7 @@ impl Ord for Group {
         self.writer
             .cmp(&other.writer)
             .then_with(|| self.iter().map(fields).cmp(other.iter().map(fields)))
-            .then_with(|| (&self.covers, self.sender).cmp(&(&other.covers, other.sender)))
+            .then_with(|| self.covers.cmp(&other.covers))
     }
 }
 

@@ -176,16 +176,16 @@ impl Pack for Writer {
     }
 }
 
-impl<T: Copy + Into<u64> + TryFrom<u64>> Pack for Option<T> {
+impl Pack for Option<u64> {
     fn pack(&self, out: &mut Packer) {
         out.number(self.is_some().into());
-        self.iter().for_each(|&number| out.number(number.into()));
+        self.iter().for_each(|&number| out.number(number));
     }
 
     fn unpack(input: &mut Unpacker<'_>) -> Option<Self> {
         match input.number()? {
             0 => Some(None),
-            1 => input.number()?.try_into().ok().map(Some),
+            1 => input.number().map(Some),
             _ => None,
         }
     }

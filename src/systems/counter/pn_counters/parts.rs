@@ -3,27 +3,32 @@
 use std::iter;
 use std::ops::Range;
 
-use xxhash_rust::xxh3::xxh3_64;
-
-use super::group::{Entry, Group, SenderId};
-use super::ranges::Ranges;
+use super::group::{Entry, Group, Writer};
+use super::ranges::{Name, Ranges};
 use super::wire::FRAME;
-use super::{CounterDelta, CounterEntry, CounterSummary, OWN, PnCounters};
+use super::{CounterDelta, CounterEntry, CounterSummary, PnCounters};
+
+/// The place at which the last [reply in parts](PnCounters::changes_in_parts) to a peer has ended.
+///
+/// Keep one for each peer. It only decides which parts come first, so it need not be stored.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct ReplyCursor(Option<(Writer, Name)>);
 
 impl PnCounters {
     /// Returns the reply of [`Self::changes_since`] in parts of at most `max_bytes` in a binary format.
     ///
     /// ```
-    /// use concord_counter::{Generation, PnCounters};
+    /// use concord_counter::{Generation, PnCounters, ReplyCursor};
     ///
     /// let mut a = PnCounters::new("a", Generation([1; 16]));
     /// let mut b = PnCounters::new("b", Generation([2; 16]));
     /// for page in 0..1_000 {
     ///     a.increment(&format!("views/{page}"), 1)?;
     /// }
+    /// let mut cursor = ReplyCursor::default();
     /// while b.len() < a.len() {
     ///     // Each reply is limited to three datagrams, and the second of them is lost.
-    ///     for part in a.changes_in_parts(&b.summary(), 1_400).take(3).step_by(2) {
+    ///     for part in a.changes_in_parts(&b.summary(), 1_400, &mut cursor).take(3).step_by(2) {
     ///         b.merge(&part);
     ///     }
     /// }
@@ -32,37 +37,48 @@ impl PnCounters {
     /// ```
     ///
     /// Each part says which keys it covers, so parts may be lost, repeated and reordered, and the next reply has the
-    /// missing ones. To limit a reply, send only its first parts. The next reply goes on after the last part that was
-    /// merged, and returns to the beginning afterwards, so busy keys cannot keep the others waiting.
+    /// missing ones.
     ///
-    /// The limit holds for bincode, postcard, CBOR and MessagePack. Leave room for your own envelope. In JSON, each entry
-    /// takes about 70 bytes more. An entry that exceeds the limit alone, such as one with a longer key, is a part of its own.
+    /// To limit a reply, take only its first parts. The reply begins after `cursor`, which moves past each part that you
+    /// take, and wraps around. So entries that change in every round, or that you filter out, cannot hold up the others.
+    /// The limit must only exceed the rate of new keys.
     ///
-    /// This computes the whole reply at once, and each part when it is asked for.
-    pub fn changes_in_parts(
+    /// The size holds for bincode, postcard, CBOR and MessagePack. Leave room for your own envelope. In JSON, each entry
+    /// takes about 70 bytes more. An entry that exceeds the size alone, such as one with a longer key, is a part of its own.
+    ///
+    /// Each call takes the time of the whole reply, however few parts you take. A backlog of n parts therefore costs
+    /// O(n²) at one part for each reply, so take as many as the link carries.
+    pub fn changes_in_parts<'a>(
         &self,
         summary: &CounterSummary,
         max_bytes: usize,
-    ) -> impl Iterator<Item = CounterDelta> + use<> {
-        let mut reply = self.changes_since(summary);
-        let sender = xxh3_64(self.writers[OWN as usize].writer.text().as_bytes()) as SenderId;
-        let resumed = summary.cursor(sender).map_or(0, |cursor| {
-            let is_sent = |entry: &CounterEntry<'_>| entry.place() <= cursor;
-            reply.iter().take_while(is_sent).count()
-        });
-        let mut laps = [resumed..reply.len(), 0..resumed];
-        // A reply of one part leaves no cursor, so small replicas that agree stay equal.
-        if reply.fitting(0..reply.len(), max_bytes).len() == reply.len() {
-            laps = [0..reply.len(), 0..0];
-        } else {
-            reply.0.iter_mut().for_each(|it| it.sender = Some(sender));
+        cursor: &'a mut ReplyCursor,
+    ) -> impl Iterator<Item = CounterDelta> + use<'a> {
+        let reply = self.changes_since(summary);
+        let mut resumed = 0;
+        // A reply that fits one part need not be cut at the cursor.
+        if reply.fitting(0..reply.len(), max_bytes).len() < reply.len() {
+            resumed = reply
+                .iter()
+                .take_while(|entry| cursor.has_passed(entry))
+                .count();
         }
+        let mut laps = [resumed..reply.len(), 0..resumed];
         iter::from_fn(move || {
             let unsent = laps.iter_mut().find(|lap| lap.start < lap.end)?;
             let part = reply.fitting(unsent.clone(), max_bytes);
             unsent.start += part.len();
+            let (writer, (key, direction)) = part.iter().last()?.place();
+            cursor.0 = Some((writer.clone(), (key.into(), direction)));
             Some(part)
         })
+    }
+}
+
+impl ReplyCursor {
+    fn has_passed(&self, entry: &CounterEntry<'_>) -> bool {
+        let last = self.0.as_ref();
+        last.is_some_and(|(writer, (key, direction))| entry.place() <= (writer, (key, *direction)))
     }
 }
 

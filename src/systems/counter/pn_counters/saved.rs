@@ -128,7 +128,6 @@ impl SavedCounters {
             .writers
             .iter_mut()
             .for_each(|it| it.clock.partial = Ranges::default());
-        counters.cursors.clear();
         Ok(saved)
     }
 

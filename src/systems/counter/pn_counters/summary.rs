@@ -1,9 +1,9 @@
 //! Sends a peer only what it lacks.
 
 use super::clock::{Cover, Prefix, START};
-use super::group::{SenderId, Writer};
+use super::group::Writer;
 use super::packed::{Pack as _, pack};
-use super::ranges::{Name, Ranges};
+use super::ranges::Ranges;
 use super::sub_counter::SubCounter;
 use super::wire::FRAME;
 use super::{CounterDelta, KnownWriter, PnCounters, WriterId};
@@ -36,13 +36,12 @@ const MIN_RANGE_BYTES: usize = 200;
 ///
 /// Let each replica send its summary to its peers now and then. Neither side remembers the exchange, so summaries and
 /// replies may be lost, late, repeated or filtered, and a replica may [restart](crate::SavedCounters) from an old file.
-/// The next exchange makes up for it.
+/// The next exchange makes up for it. It does not make up for a damaged message, so use a link with checksums.
 ///
 /// # Size
 ///
-/// In a binary format, a summary takes about 30 bytes for each writer, however many keys there are. After a loss, it also
-/// describes ranges of keys, but only while it stays within 1,200 bytes, or grows by at most 200. It names one key for each
-/// peer whose last [reply in parts](PnCounters::changes_in_parts) has left a writer's counts incomplete.
+/// In a binary format, a summary takes the node's name and 30 to 45 bytes for each writer, however many keys there are.
+/// After a loss, it also describes ranges of keys, but only while it stays within 1,200 bytes, or grows by at most 200.
 ///
 /// # Replies
 ///
@@ -65,8 +64,6 @@ pub(super) struct Progress {
     pub(super) prefixes: Ranges<Prefix>,
     /// The digest of the sub-counters beyond the prefixes, if a count is missing.
     pub(super) digest: Option<u64>,
-    /// The peers whose last part has ended among this writer's entries, each with the last of them.
-    pub(super) cursors: Vec<(SenderId, Name)>,
 }
 
 impl PnCounters {
@@ -85,15 +82,11 @@ impl PnCounters {
             if complete.is_none() {
                 incomplete.push((summary.0.len(), id));
             }
-            let cursors = self.cursors.iter().filter(|(_, it)| it.0 == *writer);
             summary.0.push(Progress {
                 writer: writer.clone(),
                 prefixes: Ranges::constant(complete.unwrap_or(Prefix::NONE)),
                 // Until it is known, the longest digest holds its place.
                 digest: complete.is_none().then_some(u64::MAX),
-                cursors: cursors
-                    .map(|(&sender, it)| (sender, it.1.clone()))
-                    .collect(),
             });
         }
         if !incomplete.is_empty() {
@@ -191,16 +184,6 @@ fn abridge(prefixes: &Ranges<Prefix>, max_bytes: usize) -> (Ranges<Prefix>, usiz
             return (abridged, bytes);
         }
         kept = kept * max_bytes / bytes;
-    }
-}
-
-impl CounterSummary {
-    /// Returns the last entry that the replica has merged from a reply in parts by `sender`.
-    pub(super) fn cursor(&self, sender: SenderId) -> Option<(&Writer, Name<&str>)> {
-        self.0.iter().find_map(|progress| {
-            let (_, (key, direction)) = progress.cursors.iter().find(|it| it.0 == sender)?;
-            Some((&progress.writer, (key.as_str(), *direction)))
-        })
     }
 }
 

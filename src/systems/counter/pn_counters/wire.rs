@@ -8,10 +8,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::clock::{Cover, Prefix};
 use super::delta::CounterDelta;
-use super::group::{Entry, Group, SenderId, Writer};
+use super::group::{Entry, Group, Writer};
 use super::packed::{Pack, Packer, Unpacker, is_packed, pack, unpack};
 use super::ranges::{Name, Ranges};
-use super::sub_counter::direction_of;
 use super::summary::{CounterSummary, Progress};
 use crate::Direction;
 use crate::transfer::Version;
@@ -30,12 +29,6 @@ struct ListedGroup<'a> {
         deserialize_with = "only_in_text"
     )]
     covers: Ranges<Cover>,
-    #[serde(
-        default,
-        skip_serializing_if = "is_default",
-        deserialize_with = "only_in_text"
-    )]
-    sender: Option<SenderId>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -61,12 +54,6 @@ struct ListedProgress {
         deserialize_with = "only_in_text"
     )]
     ranges: Vec<(Name, Prefix)>,
-    #[serde(
-        default,
-        skip_serializing_if = "is_default",
-        deserialize_with = "only_in_text"
-    )]
-    cursors: Vec<(SenderId, Name)>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -117,7 +104,6 @@ impl<'a> ListedGroup<'a> {
             writer: group.writer.text(),
             entries: entries.collect(),
             covers: group.covers.clone(),
-            sender: group.sender,
         }
     }
 
@@ -131,7 +117,6 @@ impl<'a> ListedGroup<'a> {
         });
         Ok(Group {
             covers: self.covers,
-            sender: self.sender,
             ..Group::new(&Writer::parse(&self.writer)?, entries)
         })
     }
@@ -159,7 +144,6 @@ impl Pack for Group {
     fn pack(&self, out: &mut Packer) {
         self.writer.pack(out);
         self.covers.pack(out);
-        self.sender.pack(out);
         out.text(&self.keys);
         out.number(self.entries.len() as u64);
         out.column(&self.entries, |it| it.head);
@@ -170,7 +154,6 @@ impl Pack for Group {
     fn unpack(input: &mut Unpacker<'_>) -> Option<Self> {
         let writer = Writer::unpack(input)?;
         let covers = Ranges::unpack(input)?;
-        let sender = Option::unpack(input)?;
         let keys = input.text()?;
         let mut entries = vec![Entry::default(); input.len()?];
         input.column(&mut entries, |it| &mut it.head)?;
@@ -187,7 +170,6 @@ impl Pack for Group {
             keys: keys.into(),
             entries,
             covers,
-            sender,
         })
     }
 }
@@ -217,7 +199,6 @@ impl ListedProgress {
             prefix: Some(progress.prefixes.first).filter(|it| *it != Prefix::NONE),
             digest: progress.digest.map(Wide),
             ranges: progress.prefixes.rest.clone(),
-            cursors: progress.cursors.clone(),
         }
     }
 
@@ -229,7 +210,6 @@ impl ListedProgress {
                 rest: self.ranges,
             },
             digest: self.digest.map(|digest| digest.0),
-            cursors: self.cursors,
         })
     }
 }
@@ -257,7 +237,6 @@ impl Pack for Progress {
         self.writer.pack(out);
         self.prefixes.pack(out);
         self.digest.pack(out);
-        out.list(&self.cursors);
     }
 
     fn unpack(input: &mut Unpacker<'_>) -> Option<Self> {
@@ -265,21 +244,6 @@ impl Pack for Progress {
             writer: Writer::unpack(input)?,
             prefixes: Ranges::unpack(input)?,
             digest: Option::unpack(input)?,
-            cursors: input.list()?,
         })
-    }
-}
-
-impl Pack for (SenderId, Name) {
-    fn pack(&self, out: &mut Packer) {
-        let (sender, (key, direction)) = self;
-        out.number(u64::from(*sender) << 1 | *direction as u64);
-        out.text(key);
-    }
-
-    fn unpack(input: &mut Unpacker<'_>) -> Option<Self> {
-        let head = input.number()?;
-        let name = (input.text()?.into(), direction_of(head));
-        Some(((head >> 1).try_into().ok()?, name))
     }
 }
