@@ -241,7 +241,7 @@ impl<M> Inbox<M> {
     }
 
     /// Like [`Inbox::receive`], and at the same cost, but hands back the oldest message instead of dropping it. That
-    /// message still counts as dropped, and as missed.
+    /// message still counts as dropped, and as missed. A rejected message is dropped.
     #[inline]
     pub fn receive_displacing(&self, message: M) -> (Receipt, Option<M>) {
         self.receive_preferring(message, &INTAKE)
@@ -251,7 +251,8 @@ impl<M> Inbox<M> {
     /// comes between them. Wakes a consumer for each message. O(batch).
     ///
     /// Returns the receipt of the last message, and the displaced messages, oldest first. They include the first ones
-    /// of a batch that exceeds the capacity. Once they are dropped, `batch` is empty and can be filled again.
+    /// of a batch that exceeds the capacity. Once they are dropped, `batch` is empty and can be filled again. A
+    /// cancelled inbox rejects and drops the whole batch.
     ///
     /// ```
     /// let inbox = concord_broadcast::Inbox::with_capacity(2.try_into()?);

@@ -46,7 +46,7 @@ const MAX_MEMBERS: usize = u16::MAX as usize;
 ///
 /// The network may reorder and duplicate messages. A buffer keeps no delivered payload and sends nothing again, so the
 /// application must repeat lost messages, which [`Self::gaps`] names. A message that is lost for good blocks all that
-/// depend on it. So if you store a buffer, store the messages that it has sent in the same transaction.
+/// depend on it. So if you store a buffer, store the messages that it has sent or relays in the same transaction.
 ///
 /// **Only one copy may send under an incarnation.** A stored buffer therefore loads as a [`SavedBuffer`], which needs a
 /// new one. A clone has the incarnation of its original, so call [`Self::restart`] if both are to send.
