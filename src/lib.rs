@@ -61,7 +61,7 @@ pub mod conformance {
 /// The six built-in replicated systems, each a deterministic state machine.
 ///
 /// Each system is also a crate of its own, such as `concord-counter`, and builds much faster alone. No system uses a
-/// clock, thread, file, socket, global or source of randomness.
+/// clock, thread, file, socket, global or source of randomness. `Generation::random` is only for their callers.
 #[cfg(feature = "systems")]
 pub mod systems {
     #[doc(inline)]

@@ -78,7 +78,8 @@ use crate::{Direction, Generation};
 /// a model checker can branch: count in either the clone or its original.
 ///
 /// Two replicas are equal if they have the same writer, the same sub-counters and the same
-/// [changes](Self::take_changes), and know the same about the counts that they have missed. They then behave alike. To test for convergence, compare their snapshots.
+/// [changes](Self::take_changes), and know the same about the counts that they have missed. They then behave alike.
+/// To test for convergence, compare their snapshots.
 #[derive(Clone)]
 pub struct PnCounters {
     counters: KeyMap,

@@ -136,6 +136,34 @@ fn busy_or_filtered_keys_do_not_keep_the_others_from_a_limited_reply() {
 }
 
 #[test]
+fn ascending_new_keys_do_not_keep_the_others_from_a_limited_reply() {
+    let mut a = with_pages(1, 1_000);
+    let mut b = replica(2);
+    let mut cursor = ReplyCursor::default();
+    for round in 0..40 {
+        if round == 20 {
+            (0..1_000).for_each(|page| count(&mut a, page));
+        }
+        a.increment(&format!("time/{round:02}"), 1).unwrap();
+        b.merge(&limited(&a, &b, &mut cursor));
+    }
+    assert_eq!(b.snapshot(), a.snapshot());
+}
+
+#[test]
+fn link_that_always_loses_the_later_parts_still_brings_every_busy_key() {
+    let mut a = with_pages(1, 1_000);
+    let mut b = replica(2);
+    let mut cursor = ReplyCursor::default();
+    for _ in 0..40 {
+        (0..1_000).for_each(|page| count(&mut a, page));
+        let sent = Vec::from_iter(a.changes_in_parts(&b.summary(), DATAGRAM, &mut cursor));
+        sent[..2].iter().for_each(|part| b.merge(part));
+    }
+    assert_eq!(b.len(), 1_000);
+}
+
+#[test]
 fn summaries_fit_a_datagram_while_25_writers_are_fetched_at_once() {
     let mut peers =
         Vec::from_iter((1..=25).map(|it| (with_pages(9 * it, 300), ReplyCursor::default())));

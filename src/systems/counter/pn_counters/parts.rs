@@ -6,13 +6,19 @@ use std::ops::Range;
 use super::group::{Entry, Group, Writer};
 use super::ranges::{Name, Ranges};
 use super::wire::FRAME;
-use super::{CounterDelta, CounterEntry, CounterSummary, PnCounters};
+use super::{CounterDelta, CounterSummary, PnCounters};
 
 /// The place at which the last [reply in parts](PnCounters::changes_in_parts) to a peer has ended.
 ///
-/// Keep one for each peer. It only decides which parts come first, so it need not be stored.
+/// Keep one for each peer, for as long as the process runs. It only decides which parts come first, so a restart may lose it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub struct ReplyCursor(Option<(Writer, Name)>);
+pub struct ReplyCursor {
+    /// The last entry that was taken, unless it was the greatest of its reply.
+    last: Option<(Writer, Name)>,
+    /// The number of entries that are left of this *lap*, which is one pass over all entries of a reply.
+    left: usize,
+    laps: u32,
+}
 
 impl PnCounters {
     /// Returns the reply of [`Self::changes_since`] in parts of at most `max_bytes` in a binary format.
@@ -39,9 +45,8 @@ impl PnCounters {
     /// Each part says which keys it covers, so parts may be lost, repeated and reordered, and the next reply has the
     /// missing ones.
     ///
-    /// To limit a reply, take only its first parts. The reply begins after `cursor`, which moves past each part that you
+    /// To limit a reply, take only its first parts. The next reply goes on at `cursor`, which moves past each part that you
     /// take, and wraps around. So entries that change in every round, or that you filter out, cannot hold up the others.
-    /// The limit must only exceed the rate of new keys.
     ///
     /// The size holds for bincode, postcard, CBOR and MessagePack. Leave room for your own envelope. In JSON, each entry
     /// takes about 70 bytes more. An entry that exceeds the size alone, such as one with a longer key, is a part of its own.
@@ -55,30 +60,50 @@ impl PnCounters {
         cursor: &'a mut ReplyCursor,
     ) -> impl Iterator<Item = CounterDelta> + use<'a> {
         let reply = self.changes_since(summary);
-        let mut resumed = 0;
-        // A reply that fits one part need not be cut at the cursor.
-        if reply.fitting(0..reply.len(), max_bytes).len() < reply.len() {
-            resumed = reply
-                .iter()
-                .take_while(|entry| cursor.has_passed(entry))
-                .count();
-        }
-        let mut laps = [resumed..reply.len(), 0..resumed];
+        let len = reply.len();
+        // A reply of one part has no order to choose, and leaves the cursor alone.
+        let is_split = reply.fitting(0..len, max_bytes).len() < len;
+        let start = if is_split { cursor.start(&reply) } else { 0 };
+        let mut unsent = [start..len, 0..start];
         iter::from_fn(move || {
-            let unsent = laps.iter_mut().find(|lap| lap.start < lap.end)?;
+            let unsent = unsent.iter_mut().find(|it| it.start < it.end)?;
             let part = reply.fitting(unsent.clone(), max_bytes);
             unsent.start += part.len();
-            let (writer, (key, direction)) = part.iter().last()?.place();
-            cursor.0 = Some((writer.clone(), (key.into(), direction)));
+            if is_split {
+                cursor.pass(&part, unsent.start == len);
+            }
             Some(part)
         })
     }
 }
 
 impl ReplyCursor {
-    fn has_passed(&self, entry: &CounterEntry<'_>) -> bool {
-        let last = self.0.as_ref();
-        last.is_some_and(|(writer, (key, direction))| entry.place() <= (writer, (key, *direction)))
+    /// Returns the position of the entry with which `reply` begins.
+    fn start(&mut self, reply: &CounterDelta) -> usize {
+        if self.left > 0 {
+            let last = self.last.as_ref();
+            let last = last.map(|(writer, (key, direction))| (writer, (key.as_str(), *direction)));
+            return reply
+                .iter()
+                .take_while(|it| Some(it.place()) <= last)
+                .count();
+        }
+        // Each lap begins elsewhere, or a link that always loses the same parts, such as the last, would always lose the
+        // same keys. The multiples of the golden ratio spread the beginnings evenly.
+        let fraction = self.laps.wrapping_mul(0x9e37_79b9);
+        self.laps = self.laps.wrapping_add(1);
+        self.left = reply.len();
+        ((u128::from(fraction) * reply.len() as u128) >> u32::BITS) as usize
+    }
+
+    fn pass(&mut self, part: &CounterDelta, is_greatest: bool) {
+        self.left = self.left.saturating_sub(part.len());
+        // After the greatest entry, new keys that ascend must not keep the cursor from wrapping around.
+        let last = part.iter().last().filter(|_| !is_greatest);
+        self.last = last.map(|entry| {
+            let (writer, (key, direction)) = entry.place();
+            (writer.clone(), (key.into(), direction))
+        });
     }
 }
 
