@@ -17,9 +17,11 @@ use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of producers that the model supports. Each brings one message, which is a letter.
 pub const SIZES: RangeInclusive<usize> = 1..=26;
+/// The size of a check that names none.
 pub const DEFAULT_SIZE: usize = 3;
 const CAPACITY: usize = 2;
 
+/// The model, with its size and its seeded bug, if any.
 #[derive(Clone)]
 pub struct Broadcast {
     producers: usize,
@@ -27,6 +29,7 @@ pub struct Broadcast {
     has_bug: bool,
 }
 
+/// The state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct State {
     /// The code under check, together with `calls`.
@@ -41,6 +44,7 @@ pub struct State {
     lengths_at_drops: Vec<usize>,
 }
 
+/// One step of the model.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     /// A producer takes the next atomic step of its call, such as locking or appending.

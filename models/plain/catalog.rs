@@ -18,12 +18,14 @@ use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of clients that the model supports.
 pub const SIZES: RangeInclusive<usize> = 1..=SPLIT_KEYS.len();
+/// The size of a check that names none.
 pub const DEFAULT_SIZE: usize = 3;
 /// The key at which each client splits a route.
 const SPLIT_KEYS: [&str; 8] = ["g", "p", "k", "t", "r", "d", "e", "w"];
 /// The base catalog. Level two would also write a log of changes.
 const SETTINGS: Settings = Settings::strict(Level::One);
 
+/// The model, with its size and its seeded bug, if any.
 #[derive(Clone)]
 pub struct Catalog {
     clients: usize,
@@ -31,6 +33,7 @@ pub struct Catalog {
     has_bug: bool,
 }
 
+/// The state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct State {
     store: Memory,
@@ -49,6 +52,7 @@ enum Client {
     Acknowledged,
 }
 
+/// One step of the model.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     Plan { client: usize },

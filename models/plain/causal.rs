@@ -13,6 +13,7 @@ use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of nodes that the model supports.
 pub const SIZES: RangeInclusive<usize> = 2..=26;
+/// The size of a check that names none.
 pub const DEFAULT_SIZE: usize = 3;
 /// The messages that the first two nodes can broadcast, in order. The other nodes only listen.
 const BROADCASTS: [&[Id]; 2] = [&["a1", "a2"], &["b1"]];
@@ -20,6 +21,7 @@ const BROADCASTS: [&[Id]; 2] = [&["a1", "a2"], &["b1"]];
 /// The name of a message, which is also its payload.
 type Id = &'static str;
 
+/// The model, with its size and its seeded bug, if any.
 #[derive(Clone)]
 pub struct Causal {
     nodes: usize,
@@ -27,6 +29,7 @@ pub struct Causal {
     has_bug: bool,
 }
 
+/// The state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct State {
     nodes: Vec<Node>,
@@ -46,6 +49,7 @@ struct Node {
     delivered: Vec<Id>,
 }
 
+/// One step of the model.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     Broadcast { node: usize, id: Id },

@@ -13,6 +13,7 @@ use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of nodes that the model supports.
 pub const SIZES: RangeInclusive<usize> = 2..=26;
+/// The size of a check that names none.
 pub const DEFAULT_SIZE: usize = 2;
 /// The number of nodes that count, and that can lose a disk. The others only merge.
 const WRITERS: usize = 2;
@@ -22,12 +23,14 @@ const KEY: &str = "likes";
 const FIRST: Generation = Generation([1; 16]);
 const SECOND: Generation = Generation([2; 16]);
 
+/// The model, with its size and its seeded bug, if any.
 #[derive(Clone)]
 pub struct Counter {
     nodes: usize,
     generation_after_loss: Generation,
 }
 
+/// The state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct State {
     nodes: Vec<Node>,
@@ -43,6 +46,7 @@ struct Node {
     seen: BTreeSet<usize>,
 }
 
+/// One step of the model.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     Add { node: usize },

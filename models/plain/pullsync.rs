@@ -14,11 +14,13 @@ use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of chunks that the model supports.
 pub const SIZES: RangeInclusive<usize> = 2..=15;
+/// The size of a check that names none.
 pub const DEFAULT_SIZE: usize = 3;
 
 /// The numbers of consecutive chunks. The first chunk has the number 1.
 type Range = RangeInclusive<u64>;
 
+/// The model, with its size and its seeded bug, if any.
 #[derive(Clone)]
 pub struct Pullsync {
     chunks: u64,
@@ -26,6 +28,7 @@ pub struct Pullsync {
     has_bug: bool,
 }
 
+/// The state of the whole system.
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct State {
     /// The code under check: the sealed ranges, in the puller's memory.
@@ -48,6 +51,7 @@ enum Write {
     Seal(Range),
 }
 
+/// One step of the model.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     Fetch(Range),
