@@ -3,6 +3,7 @@
 //!
 //! The macros and the optional modules serve only the systems' crates, and may change in any release.
 
+pub mod ascii;
 mod choices;
 pub mod filter;
 #[cfg(feature = "hex")]

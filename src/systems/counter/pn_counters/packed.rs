@@ -3,8 +3,9 @@
 //! A value is packed into one string, which takes the place of a writer in the form of text formats. That string begins
 //! with [`MARKER`], as no writer does, so a reader tells the two forms apart even if its format cannot try both.
 //!
-//! A string is checked for UTF-8 once, instead of once for each key. To be part of one, numbers are written as ASCII,
-//! beginning with their lowest bits. A single number has six bits in each byte, and a seventh if more follow.
+//! A string is checked for UTF-8 once, instead of once for each key. To be part of one, numbers are written as [ASCII](concord_base::ascii).
+
+use concord_base::ascii::{push_number, take_number};
 
 use super::clock::{Cover, Prefix, START};
 use super::group::Writer;
@@ -13,9 +14,7 @@ use super::sub_counter::direction_of;
 use crate::Generation;
 
 const MARKER: &str = "//1";
-const DIGIT_BITS: u32 = 6;
 const COLUMN_BITS: u32 = 7;
-const MORE: u8 = 1 << DIGIT_BITS;
 
 /// A value with a packed form.
 pub(super) trait Pack: Sized {
@@ -59,12 +58,8 @@ pub(super) fn unpack<T>(
 
 impl Packer {
     #[inline(always)]
-    pub(super) fn number(&mut self, mut number: u64) {
-        while number >= u64::from(MORE) {
-            self.0.push((number as u8 % MORE) | MORE);
-            number >>= DIGIT_BITS;
-        }
-        self.0.push(number as u8);
+    pub(super) fn number(&mut self, number: u64) {
+        push_number(&mut self.0, number);
     }
 
     #[inline]
@@ -100,21 +95,10 @@ impl Packer {
 impl<'a> Unpacker<'a> {
     #[inline(always)]
     pub(super) fn number(&mut self) -> Option<u64> {
-        let mut number = 0;
-        let mut shift = 0;
-        loop {
-            let byte = *self.text.as_bytes().get(self.read)?;
-            self.read += 1;
-            number |= u64::from(byte % MORE) << shift;
-            if byte < MORE {
-                // The eleventh digit has room for only four bits.
-                return (shift < 60 || byte < 16).then_some(number);
-            }
-            shift += DIGIT_BITS;
-            if !byte.is_ascii() || shift >= u64::BITS {
-                return None;
-            }
-        }
+        let mut rest = &self.text.as_bytes()[self.read..];
+        let number = take_number(&mut rest);
+        self.read = self.text.len() - rest.len();
+        number
     }
 
     /// Reads a number of items or bytes. Each takes at least a byte, so damage cannot cause a huge allocation.

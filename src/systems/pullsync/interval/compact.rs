@@ -8,10 +8,12 @@
 //! | [`LIST`] | for each range: its distance from the least number at which it could begin, and its size less 1 |
 //! | [`BITMAP`] | the index of the first word; the number of members that run up to that word; the words |
 //!
-//! A number has six bits in each byte, the lowest first, and [`MORE`] in every byte but its last. Words come in groups
+//! Numbers are those of [`concord_base::ascii`]. Words come in groups
 //! of up to seven, little-endian and without the top bits of their bytes. A further word after each group has those bits.
 
 use std::error::Error;
+
+use concord_base::ascii::{push_number, take_number};
 
 use super::IntervalSet;
 use super::bits::{Bits, WORD};
@@ -22,7 +24,6 @@ use super::form::{Form, bitmap};
 const LIST: u8 = 1;
 const BITMAP: u8 = 2;
 
-const MORE: u8 = 1 << 6;
 const GROUP: usize = 7;
 const TOP_BITS: u64 = 0x8080_8080_8080_8080;
 
@@ -122,29 +123,5 @@ fn push_words(bytes: &mut Vec<u8>, words: &[u64]) {
             top_bits |= (word & TOP_BITS) >> shift;
         }
         bytes.extend_from_slice(&top_bits.to_le_bytes());
-    }
-}
-
-#[inline]
-fn push_number(bytes: &mut Vec<u8>, mut number: u64) {
-    while number >= MORE.into() {
-        bytes.push((number as u8 % MORE) | MORE);
-        number /= u64::from(MORE);
-    }
-    bytes.push(number as u8);
-}
-
-/// Returns `None` if the number is cut off or exceeds 64 bits.
-#[inline]
-fn take_number(rest: &mut &[u8]) -> Option<u64> {
-    let mut number = 0;
-    let mut weight = 1_u64;
-    loop {
-        let byte = *rest.split_off_first()?;
-        number |= weight.checked_mul((byte % MORE).into())?;
-        if byte < MORE {
-            return Some(number);
-        }
-        weight = weight.checked_mul(MORE.into())?;
     }
 }
