@@ -160,7 +160,8 @@ fn batches(rounds: &mut Rounds<'_>, capacity: usize) {
         }
     }
     let inbox = Concord::new(capacity).0;
-    let (mut batch, mut taken) = (Vec::new(), Vec::new());
+    let mut batch = Vec::new();
+    let mut taken = Vec::new();
     rounds.add(CONCORD, move || {
         batch.extend(messages());
         inbox.receive_batch(&mut batch);

@@ -79,9 +79,12 @@ fn blocked_consumer_wakes_on_message_signal_or_cancellation() {
     for (wake, has_timeout) in (0..3).flat_map(|wake| [(wake, false), (wake, true)]) {
         let inbox = inbox(1);
         let (consumer, signal) = inbox.with_signal();
-        let waiting = thread::spawn(move || match has_timeout {
-            true => consumer.blocking_take_timeout(Duration::MAX),
-            false => consumer.blocking_take(),
+        let waiting = thread::spawn(move || {
+            if has_timeout {
+                consumer.blocking_take_timeout(Duration::MAX)
+            } else {
+                consumer.blocking_take()
+            }
         });
         match wake {
             0 => drop(inbox.receive(7)),

@@ -461,7 +461,8 @@ fn delivered_by_all_needs_a_report_of_each_member_and_survives_any_heads() {
 
 #[test]
 fn member_without_a_disk_continues_from_the_stored_buffer_of_a_peer() {
-    let (mut lost, mut peer) = (buffer(0), buffer(1));
+    let mut lost = buffer(0);
+    let mut peer = buffer(1);
     assert_eq!(peer.receive(lost.send(0)), Ok(vec![0]));
     let mut file = json!(peer);
     file["me"] = 0.into();

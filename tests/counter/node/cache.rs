@@ -90,10 +90,12 @@ fn likes_match_a_map_across_folds_and_restarts() {
     for _ in 0..2 {
         // With this memory, the entries of about 50 likes make a sorted run.
         let node = start(folder.path(), "a", 500_000, None);
-        let (posts, mut requests) = (node.posts(), node.requests());
+        let posts = node.posts();
+        let mut requests = node.requests();
         for _ in 0..sized(400, 4000) {
             let number = rng.random_range(0..300);
-            let (tweet, user) = ("post".into(), number.to_string().into());
+            let tweet = "post".into();
+            let user = number.to_string().into();
             let is_liked = !likes.contains_key(&number) || rng.random();
             likes.insert(number, u64::from(is_liked));
             let op = if is_liked {

@@ -156,15 +156,14 @@ impl SavedCounters {
             for (head, version) in rows {
                 let slot = Slot(next.checked_add((head >> 1).try_into().ok()?)?);
                 *is_counted.get_mut(slot.key() as usize)? = true;
-                let is_changed = head & 1 == 1;
-                list.push(
-                    Some(SubCounter {
-                        slot,
-                        version,
-                        is_changed,
-                    })
-                    .filter(SubCounter::is_written)?,
-                );
+                if version == Version::default() {
+                    return None;
+                }
+                list.push(SubCounter {
+                    slot,
+                    version,
+                    is_changed: head & 1 == 1,
+                });
                 next = slot.0 + 1;
             }
             counters.adopt(&writer, list);
@@ -183,20 +182,13 @@ impl PnCounters {
             maxima,
             ..
         } = &mut self.writers[writer as usize];
-        for (
-            position,
-            &SubCounter {
-                slot,
-                version,
-                is_changed,
-            },
-        ) in (0..).zip(&list)
-        {
+        for (position, sub_counter) in (0..).zip(&list) {
+            let SubCounter { slot, version, .. } = *sub_counter;
             let (counter, _) = self.counters.counter_mut(slot.key());
             counter.sums[slot.direction() as usize] += u128::from(version.total);
             clock.observe(version.total, version.priority);
             maxima.raise(position, version.priority);
-            if is_changed {
+            if sub_counter.is_changed {
                 self.changed.push(SubCounterId { writer, position });
             }
         }

@@ -78,8 +78,10 @@ impl IntervalSet {
     /// ```
     #[inline]
     pub fn difference(&self, other: &Self) -> impl Iterator<Item = RangeInclusive<u64>> {
-        let (mut ours, mut theirs) = (self.all_ranges(), other.all_ranges());
-        let (mut our_next, mut their_next) = (ours.next(), theirs.next());
+        let mut ours = self.all_ranges();
+        let mut theirs = other.all_ranges();
+        let mut our_next = ours.next();
+        let mut their_next = theirs.next();
         iter::from_fn(move || {
             loop {
                 let (from, to) = our_next?;

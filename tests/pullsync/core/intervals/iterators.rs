@@ -136,7 +136,8 @@ fn compact_form_is_stable() {
 #[test]
 fn invalid_compact_form_is_refused() {
     // The low 60 bits of a number, and a word that has only its lowest bit.
-    let (ones, word) = ("\x7f".repeat(10), format!("\x01{}", "\0".repeat(15)));
+    let ones = "\x7f".repeat(10);
+    let word = format!("\x01{}", "\0".repeat(15));
     for (flaw, string) in [
         ("half a range", "\x01\0\0".to_owned()),
         ("a number of 65 bits", format!("\x01{ones}\x10")),
