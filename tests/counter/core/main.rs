@@ -7,6 +7,7 @@ mod live;
 mod log;
 mod mesh;
 mod node_traces;
+mod packed;
 mod parts;
 mod pieces;
 mod pn_counters;
