@@ -9,9 +9,10 @@ use concord_base::ascii::{push_number, take_number};
 
 use super::clock::{Cover, Prefix, START};
 use super::group::Writer;
-use super::ranges::{Ranges, shared_len};
+use super::ranges::Ranges;
 use super::sub_counter::direction_of;
 use crate::Generation;
+use crate::transfer::shared_len;
 
 const MARKER: &str = "//1";
 const COLUMN_BITS: u32 = 7;
@@ -211,7 +212,8 @@ impl<T: Pack> Pack for Ranges<T> {
         out.number(self.rest.len() as u64);
         let mut previous = "";
         for ((key, direction), value) in &self.rest {
-            let shared = key.floor_char_boundary(shared_len(previous, key).min(MAX_SHARED));
+            let shared = shared_len(previous.as_bytes(), key.as_bytes());
+            let shared = key.floor_char_boundary(shared.min(MAX_SHARED));
             out.number((shared as u64) << 1 | *direction as u64);
             out.text(&key[shared..]);
             value.pack(out);

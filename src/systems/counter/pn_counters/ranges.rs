@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use crate::Direction;
+use crate::transfer::shared_len;
 
 /// The key and the direction of a sub-counter, by which a writer's entries are sorted.
 pub(super) type Name<K = SmolStr> = (K, Direction);
@@ -25,16 +26,9 @@ pub(super) fn between(before: Name<&str>, after: Name<&str>) -> Name {
     if before.0 == after.0 {
         return (after.0.into(), after.1);
     }
-    let end = after
-        .0
-        .ceil_char_boundary(shared_len(before.0, after.0) + 1);
+    let shared = shared_len(before.0.as_bytes(), after.0.as_bytes());
+    let end = after.0.ceil_char_boundary(shared + 1);
     (after.0[..end].into(), Direction::Incr)
-}
-
-/// Returns the length of the longest text that both begin with.
-pub(super) fn shared_len(one: &str, other: &str) -> usize {
-    let bytes = iter::zip(one.bytes(), other.bytes());
-    one.floor_char_boundary(bytes.take_while(|(a, b)| a == b).count())
 }
 
 impl<T: Copy + Eq> Ranges<T> {

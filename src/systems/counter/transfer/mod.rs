@@ -37,6 +37,7 @@ pub use listing::Listing;
 pub use memtable::Memtable;
 pub use message::{Message, RangeDigest, Reply};
 pub use ownership::Ticket;
+pub(crate) use record::shared_len;
 pub use record::{Record, Replay};
 pub use repair::{KeyRange, Rebuild};
 pub use replica::{Config, Incarnation, Merged, Origin, Replica, Update};

@@ -87,7 +87,7 @@ impl Record {
 
 /// Returns the length of the common prefix, comparing eight bytes at a time.
 #[inline]
-fn shared_len(one: &[u8], other: &[u8]) -> usize {
+pub(crate) fn shared_len(one: &[u8], other: &[u8]) -> usize {
     let mut len = 0;
     for (one, other) in one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0) {
         let difference = u64::from_le_bytes(*one) ^ u64::from_le_bytes(*other);
