@@ -61,19 +61,18 @@ impl PnCounters {
     ) -> impl Iterator<Item = CounterDelta> + use<'a> {
         let reply = self.changes_since(summary);
         let len = reply.len();
+        let first = reply.fitting(0..len, max_bytes);
         // A reply of one part has no order to choose, and leaves the cursor alone.
-        let is_split = reply.fitting(0..len, max_bytes).len() < len;
-        let start = if is_split { cursor.start(&reply) } else { 0 };
-        let mut unsent = [start..len, 0..start];
-        iter::from_fn(move || {
-            let unsent = unsent.iter_mut().find(|it| it.start < it.end)?;
+        let start = (first.len() < len).then(|| cursor.start(&reply));
+        let whole = (start.is_none() && len > 0).then_some(first);
+        let mut unsent = start.map(|start| [start..len, 0..start]);
+        whole.into_iter().chain(iter::from_fn(move || {
+            let unsent = unsent.as_mut()?.iter_mut().find(|it| it.start < it.end)?;
             let part = reply.fitting(unsent.clone(), max_bytes);
             unsent.start += part.len();
-            if is_split {
-                cursor.pass(&part, unsent.start == len);
-            }
+            cursor.pass(&part, unsent.start == len);
             Some(part)
-        })
+        }))
     }
 }
 
