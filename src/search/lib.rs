@@ -24,6 +24,7 @@ pub mod digest;
 pub mod disk;
 pub mod edges;
 pub mod error;
+mod evidence;
 pub mod fairness;
 pub mod fingerprint;
 pub mod frontier;

@@ -172,7 +172,7 @@ pub fn sort_sets(text: &str, visit: &mut dyn FnMut(usize, &str)) -> String {
 }
 
 /// Unescapes a string or character literal.
-fn unquoted(text: &str) -> Option<String> {
+pub(crate) fn unquoted(text: &str) -> Option<String> {
     let within = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
     let (mut chars, mut plain) = (within('"').or_else(|| within('\''))?.chars(), String::new());
     while let Some(char) = chars.next() {
@@ -233,20 +233,20 @@ fn flat(text: &str) -> String {
 const MAX_DEPTH: usize = 256;
 
 /// A compound value in `Debug` text: `head { a: 1 }`, `head(1, 2)`, `[1, 2]` or `{1, 2}`.
-struct Group<'a> {
-    head: &'a str,
-    open: u8,
-    parts: Vec<Part<'a>>,
+pub(crate) struct Group<'a> {
+    pub(crate) head: &'a str,
+    pub(crate) open: u8,
+    pub(crate) parts: Vec<Part<'a>>,
 }
 
-struct Part<'a> {
+pub(crate) struct Part<'a> {
     /// The field name or map key.
-    key: Option<&'a str>,
-    value: &'a str,
+    pub(crate) key: Option<&'a str>,
+    pub(crate) value: &'a str,
 }
 
 impl<'a> Group<'a> {
-    fn is_keyed(&self) -> bool {
+    pub(crate) fn is_keyed(&self) -> bool {
         self.open == b'{' && self.parts.iter().all(|part| part.key.is_some())
     }
 
@@ -257,7 +257,7 @@ impl<'a> Group<'a> {
     }
 
     /// Splits the `Debug` text of a compound value into its parts. Returns `None` for a scalar or a custom format.
-    fn read(text: &'a str) -> Option<Self> {
+    pub(crate) fn read(text: &'a str) -> Option<Self> {
         let mut marks = marks(text);
         let (begin, open) = marks.next().filter(|(_, mark)| is_open(*mark))?;
         let mut depth = 1;

@@ -5,7 +5,7 @@
 
 mod bounds;
 mod changes;
-mod debug;
+pub(crate) mod debug;
 pub mod escape;
 mod patch;
 mod selection;
