@@ -11,7 +11,8 @@
 //! | search on several machines | [`Process`] |
 //! | give a model budgets and seeded bugs for the command line | [`model_with`] |
 
-pub use concord_checker::actors::{SearchableActor, SearchableHistory};
+pub use concord_checker::Runnable;
+pub use concord_checker::actors::{SearchableActor, SearchableActorModel, SearchableHistory};
 pub use concord_checker::engine::Judgement;
 #[cfg(feature = "registry")]
 pub use concord_checker::registry::{
@@ -20,7 +21,7 @@ pub use concord_checker::registry::{
 pub use concord_checker::{cluster, processes};
 #[cfg(feature = "distributed")]
 pub use concord_distributed::Process;
-pub use concord_search::assurance::Comparison;
+pub use concord_search::assurance::{Comparison, HashTrust};
 pub use concord_search::counterexample::explanation::{Explained, Explanation};
 pub use concord_search::counterexample::format::SCHEMA;
 pub use concord_search::counterexample::sequence::Sequence;

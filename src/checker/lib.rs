@@ -63,6 +63,7 @@ pub mod extension {
 
 pub use engine::check::Check;
 pub use engine::checked::{Checked, Path};
+pub use engine::runnable::Runnable;
 #[cfg(feature = "graphs")]
 pub use petgraph;
 pub use stateright;

@@ -25,12 +25,30 @@ pub enum Comparison {
     Sampled,
 }
 
+/// The reason why a search has relied on the `Hash` of its states, or has not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum HashTrust {
+    /// `Hash` has failed its test, so the search has kept and compared whole states.
+    Doubted,
+    /// The search has compared the parts of states by `==`, so fingerprints collide only by chance.
+    Unneeded,
+    /// On every state that was examined, `Hash` wrote what a derived one would for the value that `Debug` shows.
+    Tested,
+    /// `Hash` is declared to be the identity of a state.
+    Declared,
+}
+
 /// The settings and caveats that qualify a search's verdicts, such as fingerprint width and symmetry reduction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Assurance {
     /// How states were compared.
     pub comparison: Comparison,
+    /// The role of the states' `Hash`, unless the search was small enough to compare them all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hash: Option<HashTrust>,
     /// The width of the fingerprints in bits: 64 or 128.
     pub fingerprint_bits: u32,
     /// The seed of the hash function.
@@ -39,6 +57,9 @@ pub struct Assurance {
     pub symmetry: bool,
     /// The number of transitions that `within_boundary` cut off, or `None` if the search was incomplete.
     pub cut_transitions: Option<u64>,
+    /// The value of the bound `depth`, if the search has ended there. Its verdicts then cover only paths of that length.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub within_steps: Option<usize>,
     /// Remarks that cannot hide a wrong verdict, such as a doubt about a waiver.
     pub warnings: Vec<String>,
     /// The restrictions that make the model smaller than the real system, such as a bound on timers.
@@ -68,10 +89,12 @@ impl Hashing {
     pub fn assurance(self, comparison: Comparison) -> Assurance {
         Assurance {
             comparison,
+            hash: None,
             fingerprint_bits: self.bits(),
             fingerprint_seed: self.seed,
             symmetry: false,
             cut_transitions: None,
+            within_steps: None,
             warnings: Vec::new(),
             restrictions: Vec::new(),
             partial_states: None,
@@ -110,11 +133,16 @@ impl fmt::Display for Assurance {
         match self.comparison {
             Comparison::None => write!(f, "no states compared")?,
             Comparison::Exact => write!(f, "states compared exactly")?,
-            Comparison::Sampled => write!(
-                f,
-                "states compared by {bits}-bit fingerprint, and a sample by Eq"
-            )?,
+            Comparison::Sampled => write!(f, "states compared by {bits}-bit fingerprint")?,
         }
+        f.write_str(match self.hash {
+            None if self.comparison == Comparison::Sampled => ", and a sample by Eq",
+            None => "",
+            Some(HashTrust::Doubted) => "; Hash is not trusted",
+            Some(HashTrust::Unneeded) => ", and their parts by Eq",
+            Some(HashTrust::Tested) => "; Hash agrees with Debug on a sample",
+            Some(HashTrust::Declared) => "; Hash is declared to be their identity",
+        })?;
         if self.fingerprint_seed != 0 {
             write!(f, "; fingerprint seed {}", self.fingerprint_seed)?;
         }

@@ -36,9 +36,3 @@ pub(crate) fn different_successor(state: &dyn Debug, action: &dyn Debug) -> Stri
     let why = "`next_state` is nondeterministic: a second call returned a different state";
     format!("{why} for {action:?} in {state:?}")
 }
-
-pub(crate) fn different_step(state: &dyn Debug) -> String {
-    let why =
-        "the model is nondeterministic: a step led to a different state when it was taken again";
-    format!("{why} in {state:?}")
-}

@@ -133,6 +133,18 @@ impl Explored {
         self.layers.last() == Some(&(self.ancestry.families() - 1))
     }
 
+    /// Returns the number of states whose successors are known.
+    pub fn expanded(&self) -> usize {
+        // The initial states form a family without a parent.
+        (self.ancestry.families() as usize).saturating_sub(1)
+    }
+
+    /// Returns whether the search has found exactly the states within this many steps, and has ended there.
+    pub fn ends_at(&self, depth: Option<usize>) -> bool {
+        let has_other_end = self.complete || self.stop.is_some() || self.early_answers.is_some();
+        !has_other_end && depth == Some(self.depth()) && self.is_between_layers()
+    }
+
     /// Returns whether the state with this id is initial.
     pub fn is_initial(&self, state: u32) -> bool {
         self.layers.get(1).is_none_or(|second| state < *second)

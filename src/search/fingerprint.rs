@@ -46,10 +46,7 @@ impl Hashing {
     /// outlive its search.
     #[inline(always)]
     pub(crate) fn transient<S: Hash + ?Sized>(self, value: &S) -> Fingerprint {
-        let mut hasher = PackingHasher {
-            words: self.word_hasher(),
-            codes: NO_CODES,
-        };
+        let mut hasher = self.word_hasher();
         value.hash(&mut hasher);
         Fingerprint {
             low: hasher.finish(),
@@ -196,6 +193,31 @@ impl Hasher for WordHasher {
     }
 
     #[inline(always)]
+    fn write_u8(&mut self, number: u8) {
+        self.mix(number.into(), 1);
+    }
+
+    #[inline(always)]
+    fn write_u16(&mut self, number: u16) {
+        self.mix(number.into(), 2);
+    }
+
+    #[inline(always)]
+    fn write_u32(&mut self, number: u32) {
+        self.mix(number.into(), 4);
+    }
+
+    #[inline(always)]
+    fn write_u64(&mut self, number: u64) {
+        self.mix(number, 8);
+    }
+
+    #[inline(always)]
+    fn write_usize(&mut self, number: usize) {
+        self.mix(number as u64, 8);
+    }
+
+    #[inline(always)]
     fn finish(&self) -> u64 {
         let mut last = *self;
         // These rounds spread the last number over all bits.
@@ -203,86 +225,6 @@ impl Hasher for WordHasher {
             last.mix(0, 0);
         }
         last.front ^ last.back
-    }
-}
-
-/// The value of [`PackingHasher::codes`] without a code. The codes follow this leading bit.
-const NO_CODES: u64 = 1;
-/// The six bits of a code which say that the value itself was mixed in.
-const ESCAPE: u64 = 63;
-
-/// A hasher that needs one multiplication for seven small numbers, of which most states consist.
-///
-/// Each write adds a code of one byte: two bits for the size of the number, and six for its value or [`ESCAPE`]. The
-/// codes and the escaped values together determine the writes.
-struct PackingHasher {
-    words: WordHasher,
-    codes: u64,
-}
-
-impl PackingHasher {
-    /// The sizes with which codes and the lengths of slices are mixed in. No value has them.
-    const CODES_SIZE: usize = 9;
-    const LENGTH_SIZE: usize = 10;
-
-    #[inline(always)]
-    fn push(&mut self, code: u64) {
-        self.codes = self.codes << 8 | code;
-        if self.codes >> 56 != 0 {
-            self.words.mix(self.codes, Self::CODES_SIZE);
-            self.codes = NO_CODES;
-        }
-    }
-
-    #[inline(always)]
-    fn write_number(&mut self, mut number: u64, size: usize) {
-        if number >= ESCAPE {
-            self.words.mix(number, size);
-            number = ESCAPE;
-        }
-        self.push(u64::from(size.ilog2()) << 6 | number);
-    }
-}
-
-impl Hasher for PackingHasher {
-    #[inline]
-    fn write(&mut self, bytes: &[u8]) {
-        self.words.write(bytes);
-        // The length ends the slice, so that it cannot run into the next escaped value.
-        self.words.mix(bytes.len() as u64, Self::LENGTH_SIZE);
-        self.push(ESCAPE);
-    }
-
-    #[inline(always)]
-    fn write_u8(&mut self, number: u8) {
-        self.write_number(number.into(), 1);
-    }
-
-    #[inline(always)]
-    fn write_u16(&mut self, number: u16) {
-        self.write_number(number.into(), 2);
-    }
-
-    #[inline(always)]
-    fn write_u32(&mut self, number: u32) {
-        self.write_number(number.into(), 4);
-    }
-
-    #[inline(always)]
-    fn write_u64(&mut self, number: u64) {
-        self.write_number(number, 8);
-    }
-
-    #[inline(always)]
-    fn write_usize(&mut self, number: usize) {
-        self.write_number(number as u64, 8);
-    }
-
-    #[inline(always)]
-    fn finish(&self) -> u64 {
-        let mut words = self.words;
-        words.mix(self.codes, Self::CODES_SIZE);
-        words.finish()
     }
 }
 
@@ -372,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn sequences_of_small_and_escaped_values_meet_the_birthday_bound() {
+    fn sequences_of_numbers_and_slices_meet_the_birthday_bound() {
         struct Writes(usize);
 
         impl Hash for Writes {

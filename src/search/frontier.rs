@@ -6,7 +6,6 @@ use std::fmt::Debug;
 use super::fairness::Instance;
 use super::fingerprint::Fingerprint;
 use super::limits::{Clock, Stop};
-use super::successor::Origin;
 use super::visited::{UNKNOWN, Visited};
 
 /// The maximum number of states in a *piece*: a chunk of a breadth-first layer that one thread expands at once.
@@ -35,20 +34,19 @@ pub trait StateSpace: Copy + Send + Sync {
     ) -> u64;
 
     /// Audits and expands a state like [`StateSpace::audit`] and [`StateSpace::steps`], for a caller that needs only
-    /// the kind and the position of each action.
+    /// the kind of each action.
     fn audited_steps(
         self,
         state: &Self::State,
         buffer: &mut Vec<Self::Action>,
         repeats: usize,
-        mut each: impl FnMut(u16, u32, Self::State),
+        mut each: impl FnMut(u16, Self::State),
     ) -> u64 {
         if repeats > 0 {
             self.audit(state, repeats);
         }
         self.steps(state, buffer, |action, next| {
-            let position = action.map_or(u32::MAX, |(_, position)| position);
-            each(self.classify(state, action).0, position, next);
+            each(self.classify(state, action).0, next);
         })
     }
 
@@ -72,13 +70,17 @@ pub trait StateSpace: Copy + Send + Sync {
 
     /// Returns a 64-bit fingerprint for a search that neither saves nor sends it. One search must not mix it with
     /// [`StateSpace::fingerprint`].
-    fn transient_fingerprint(
-        self,
-        state: &Self::State,
-        _origin: Option<Origin<'_, Self::State>>,
-    ) -> u64 {
+    fn transient_fingerprint(self, state: &Self::State) -> u64 {
         self.fingerprint(state).low
     }
+
+    /// Returns whether a step has changed nothing, if that can be cheaper to see than the successor's fingerprint.
+    fn is_unchanged(self, _parent: &Self::State, _successor: &Self::State) -> bool {
+        false
+    }
+
+    /// Lets the [test of `Hash`](crate::evidence) see a state. A search must call this for each new one.
+    fn observe(self, state: &Self::State);
 
     /// Returns whether [`StateSpace::compare_with_parent`] has anything to do for the latest successor. If not, a search
     /// need not compute the fingerprint of its parent.

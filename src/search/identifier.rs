@@ -3,21 +3,26 @@
 //! States are kept up to a [`Quota`], and compared on every fingerprint hit. Later ones are sampled by fingerprint, so
 //! both states of a collision are in the sample or neither is. Beyond the quota, a search also compares a successor
 //! with its parent if their fingerprints match, because a step that changes only an unhashed field looks like that.
-//! After a collision, all states are kept.
+//!
+//! A sample misses most collisions, so a user's `Hash` must also pass the [test against `Debug`](crate::evidence).
+//! After a collision or a failed test, all states are kept.
 
 use std::any::{Any, TypeId};
 use std::borrow::Borrow;
+use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 use std::hash::Hash;
 use std::mem::needs_drop;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use foldhash::HashMap;
+use foldhash::fast::FixedState;
 
+use super::assurance::HashTrust;
 use super::defects::{Defect, has};
+use super::evidence::{Evidence, Examined};
 use super::fingerprint::{Fingerprint, Hashing};
 use super::invalid::refuse;
 use super::size::heap_bytes;
@@ -38,6 +43,10 @@ const DOUBLINGS_PER_QUOTA: usize = 5;
 const MAX_DOUBLINGS: usize = 32;
 /// The number of separately locked parts of the table, so that threads rarely wait for each other.
 const SHARDS: usize = 32;
+/// One kept state in this many is compared with its `Debug` text, even if its shape is known.
+const EXAMINATION_INTERVAL: usize = 8;
+/// The maximum number of such examinations in each shard when the quota is spent. Later ones follow the sample.
+const EXAMINATIONS_PER_SHARD: usize = 8;
 
 /// The part of an error message that says why a collision cannot be resolved.
 pub(crate) const SHARED: &str = "Checkpoints and distributed searches cannot resolve that";
@@ -48,17 +57,19 @@ pub(crate) enum Quota {
     /// There is no limit.
     #[default]
     All,
-    /// [`SMALL_SPACE`] values. That suffices if concord's own code hashes them, so that they collide only by chance.
-    SmallSpace,
-    /// Values up to this estimated size. Their `Hash` is a user's, which may omit a field.
+    /// This many values. A few suffice if concord's own code hashes them, so that they collide only by chance.
+    Values(usize),
+    /// States up to this estimated size. Their `Hash` is a user's, so only one that passes its test is trusted beyond.
     Bytes(usize),
+    /// The same size, for states whose `Hash` is not tested. A slow test searches the built-in models exactly instead.
+    Untested(usize),
+    /// No states, and no sample either, because their `Hash` is declared to be their identity.
+    Nothing,
 }
 
-impl Quota {
-    /// Returns the quota for the states of a user's model, in a search that may use `memory` bytes.
-    pub(crate) fn within(memory: Option<usize>) -> Self {
-        Quota::Bytes(memory.map_or(BUDGET, |memory| BUDGET.min(memory / MEMORY_SHARE)))
-    }
+/// Returns the bytes of whole states that a search keeps, if it may use `memory` bytes.
+pub(crate) fn budget(memory: Option<usize>) -> usize {
+    memory.map_or(BUDGET, |memory| BUDGET.min(memory / MEMORY_SHARE))
 }
 
 /// A table that assigns distinct fingerprints to unequal values, by storing and comparing all or a sample of them.
@@ -78,6 +89,11 @@ pub struct Identifier {
     /// Allocated on first use, because most descriptions of a model identify nothing.
     table: OnceLock<Box<Table>>,
     collision: OnceLock<String>,
+    evidence: OnceLock<Evidence>,
+    /// Held while the kept states are examined, so that no thread begins to sample before the result is known.
+    examination_lock: Mutex<()>,
+    /// The reason why the states' `Hash` has failed its test.
+    doubt: OnceLock<String>,
 }
 
 #[derive(Default)]
@@ -87,40 +103,36 @@ struct Table {
     spent: AtomicUsize,
 }
 
-/// A part of the table, on its own cache lines.
+/// A part of the table, on its own cache lines. Its fixed seed makes each run examine the same states.
 #[derive(Default)]
 #[repr(align(128))]
-struct Shard(Mutex<HashMap<Fingerprint, Stored>>);
+struct Shard(Mutex<HashMap<Fingerprint, Stored, FixedState>>);
 
-type Stored = Box<dyn StoredValue>;
+type Stored = Arc<dyn StoredValue>;
 
-pub(crate) trait StoredValue: Any + Debug + Send + Sync {
-    fn copy(&self) -> Box<dyn StoredValue>;
+pub(crate) trait StoredValue: Any + Examined + Send + Sync {
+    fn copy(&self) -> Stored;
+
+    fn has_new_shape(&self, evidence: &Evidence) -> bool;
 }
 
-impl<T: Any + Clone + Debug + Send + Sync> StoredValue for T {
-    fn copy(&self) -> Box<dyn StoredValue> {
-        Box::new(self.clone())
+impl<T: Any + Clone + Debug + Hash + Send + Sync> StoredValue for T {
+    fn copy(&self) -> Stored {
+        Arc::new(self.clone())
+    }
+
+    fn has_new_shape(&self, evidence: &Evidence) -> bool {
+        evidence.has_new_shape(self)
     }
 }
 
-/// A type-erased reference to a value, which can be compared with a stored value or copied into the table.
-pub(crate) trait Probe: Debug {
+/// A type-erased reference to a value, which can be compared with a stored value or put into the table.
+pub(crate) trait Probe: Examined {
     fn equals(&self, kept: &dyn Any) -> bool;
 
-    /// Writes the `Debug` text of the value that `kept` stands for.
-    fn write_kept(&self, kept: &dyn StoredValue, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        kept.fmt(f)
-    }
+    fn keep(&self) -> Stored;
 
-    fn keep(&self) -> Box<dyn StoredValue>;
-
-    /// Returns a form of the value that takes less memory, and more time to compare.
-    fn keep_compactly(&self) -> Box<dyn StoredValue> {
-        self.keep()
-    }
-
-    /// Estimates the size of a kept copy.
+    /// Estimates the size of the kept value.
     fn bytes(&self) -> usize;
 }
 
@@ -129,8 +141,8 @@ impl<S: Hash + PartialEq + Debug + ToOwned<Owned: StoredValue> + ?Sized> Probe f
         kept.downcast_ref::<S::Owned>().map(Borrow::borrow) == Some(*self)
     }
 
-    fn keep(&self) -> Box<dyn StoredValue> {
-        Box::new(S::to_owned(self))
+    fn keep(&self) -> Stored {
+        Arc::new(S::to_owned(self))
     }
 
     fn bytes(&self) -> usize {
@@ -142,24 +154,41 @@ impl<S: Hash + PartialEq + Debug + ToOwned<Owned: StoredValue> + ?Sized> Probe f
     }
 }
 
+/// The table shares such a value with the search, instead of copying it.
+impl<S: Hash + PartialEq + Clone + StoredValue> Probe for Arc<S> {
+    fn equals(&self, kept: &dyn Any) -> bool {
+        Probe::equals(&&**self, kept)
+    }
+
+    fn keep(&self) -> Stored {
+        Arc::<S>::clone(self)
+    }
+
+    fn bytes(&self) -> usize {
+        Probe::bytes(&&**self)
+    }
+}
+
 /// The panic payload that restarts a search. After a collision, states outside the sample may have been merged.
 pub(super) struct Restart;
 
 impl Identifier {
     pub(crate) fn new(hashing: Hashing, quota: Quota, is_shared: bool) -> Self {
-        Identifier {
+        let identifier = Identifier {
             hashing,
             quota,
             is_shared,
             ..Identifier::default()
-        }
+        };
+        identifier.clear();
+        identifier
     }
 
     /// Returns the state's fingerprint. Must be called within [`restarting`], unless the table is exact or shared.
     #[inline(always)]
     pub fn identify<S>(&self, state: &S) -> Fingerprint
     where
-        S: Hash + PartialEq + Debug + ToOwned<Owned: Any + Clone + Debug + Send + Sync> + ?Sized,
+        S: Any + Clone + Debug + Hash + PartialEq + Send + Sync,
     {
         self.identify_hashed(self.hashing.fingerprint(state), &state)
     }
@@ -174,17 +203,34 @@ impl Identifier {
     ) -> Fingerprint {
         if has(Defect::MergedStates) {
             fingerprint.low <<= 56;
-        } else if fingerprint.low & self.mask.load(Ordering::Relaxed) == 0 {
+        } else if self.compares(fingerprint) {
             return self.resolve(fingerprint, state);
         }
         fingerprint
+    }
+
+    /// Returns whether a value with this raw hash is compared by `==`. Otherwise, the hash is its fingerprint.
+    #[inline(always)]
+    pub(crate) fn compares(&self, fingerprint: Fingerprint) -> bool {
+        fingerprint.low & self.mask.load(Ordering::Relaxed) == 0 || has(Defect::MergedStates)
+    }
+
+    /// Tests the `Hash` of a new state if it has a new shape. A search must call this for each state that it finds.
+    #[inline(always)]
+    pub(crate) fn observe<S: Debug + Hash>(&self, state: &S) {
+        if let Some(evidence) = self.evidence.get()
+            && self.is_sampling()
+            && evidence.has_new_shape(state)
+        {
+            self.examine(evidence, state);
+        }
     }
 
     /// Returns whether a search must [compare](Identifier::compare) a successor that it has just identified with its
     /// parent, if their fingerprints match.
     #[inline(always)]
     pub(crate) fn needs_parents(&self) -> bool {
-        matches!(self.quota, Quota::Bytes(_)) && self.is_sampling()
+        matches!(self.quota, Quota::Bytes(_) | Quota::Untested(_)) && self.is_sampling()
     }
 
     /// Compares two states that have one fingerprint, and handles their collision if they are unequal.
@@ -203,7 +249,7 @@ impl Identifier {
         self.resolve(fingerprint, &key).low
     }
 
-    /// Empties the table and renews its quota, before another search. A collision is remembered.
+    /// Empties the table and renews its quota, before another search. A collision or a doubt is remembered.
     pub fn clear(&self) {
         if let Some(table) = self.table.get() {
             for shard in &table.shards {
@@ -211,7 +257,8 @@ impl Identifier {
             }
             table.spent.store(0, Ordering::Relaxed);
         }
-        self.mask.store(0, Ordering::Relaxed);
+        let mask = if self.quota == Quota::Nothing { !0 } else { 0 };
+        self.mask.store(mask, Ordering::Relaxed);
         self.pause(false);
     }
 
@@ -226,6 +273,32 @@ impl Identifier {
         self.collision.get().map(String::as_str)
     }
 
+    /// Returns why the states' `Hash` is not trusted, if it has failed its test.
+    pub fn doubt(&self) -> Option<&str> {
+        self.doubt.get().map(String::as_str)
+    }
+
+    /// Stops trusting the states' `Hash`. If any state may have been merged, the search restarts. One whose
+    /// fingerprints are shared cannot, so its caller must compare all states afterwards.
+    #[cold]
+    pub fn distrust(&self, why: String) {
+        self.doubt.get_or_init(|| why);
+        if !self.is_shared {
+            self.stop_sampling();
+        }
+    }
+
+    /// Returns why a search relies on the states' `Hash`, or refuses to. Within the quota, the question does not arise.
+    pub(crate) fn trust(&self) -> Option<HashTrust> {
+        match self.quota {
+            _ if self.doubt().is_some() => Some(HashTrust::Doubted),
+            _ if !self.is_sampling() => None,
+            Quota::Bytes(_) => Some(HashTrust::Tested),
+            Quota::Untested(_) | Quota::Nothing => Some(HashTrust::Declared),
+            Quota::All | Quota::Values(_) => None,
+        }
+    }
+
     pub(super) fn hashing(&self) -> Hashing {
         self.hashing
     }
@@ -237,7 +310,9 @@ impl Identifier {
 
     /// Returns whether all states are compared by equality, however many there are.
     pub fn is_exact(&self) -> bool {
-        self.quota == Quota::All || self.collision().is_some()
+        self.quota == Quota::All
+            || self.collision().is_some()
+            || self.doubt().is_some() && !self.is_sampling()
     }
 
     /// Returns whether the values have exceeded the quota, so that only a sample of them is compared.
@@ -246,16 +321,17 @@ impl Identifier {
         self.mask.load(Ordering::Relaxed) != 0
     }
 
-    /// Returns whether the table has identified any state whose `Hash` is a user's.
+    /// Returns whether the table has identified any state by the model's own `Hash`.
     pub fn has_users_states(&self) -> bool {
-        matches!(self.quota, Quota::Bytes(_)) && self.table.get().is_some()
+        matches!(self.quota, Quota::Bytes(_) | Quota::Untested(_)) && self.table.get().is_some()
     }
 
     /// Returns the value's unique fingerprint, by probing linearly from `fingerprint` for one that is free or belongs
     /// to an equal value.
     #[inline(never)]
     fn resolve(&self, mut fingerprint: Fingerprint, value: &dyn Probe) -> Fingerprint {
-        if self.is_paused.load(Ordering::Relaxed) && !self.is_exact() {
+        let is_paused = self.is_paused.load(Ordering::Relaxed) && !self.is_exact();
+        if is_paused || self.quota == Quota::Nothing {
             return fingerprint;
         }
         let table = self.table.get_or_init(Box::default);
@@ -264,47 +340,76 @@ impl Identifier {
             let mut shard = lock(&table.shards[(fingerprint.low >> 48) as usize % SHARDS].0);
             match shard.entry(fingerprint) {
                 Entry::Occupied(kept) if value.equals(&**kept.get()) => return fingerprint,
-                Entry::Occupied(kept) => {
-                    let kept = fmt::from_fn(|f| value.write_kept(&**kept.get(), f));
-                    self.collide(&kept, value);
-                }
+                Entry::Occupied(kept) => self.collide(kept.get(), value),
                 Entry::Vacant(entry) => {
-                    entry.insert(if self.fills_budget() {
-                        value.keep_compactly()
-                    } else {
-                        value.keep()
-                    });
+                    entry.insert(value.keep());
                     break;
                 }
             }
             // The step is odd, so the probe repeats no fingerprint before it has tried them all.
             fingerprint.low = fingerprint.low.wrapping_add(0x9e37_79b9_7f4a_7c15);
         }
+        // These bits select neither the sample nor the shard.
+        if let Some(evidence) = self.evidence.get()
+            && self.is_sampling()
+            && ((fingerprint.low >> 56) as usize).is_multiple_of(EXAMINATION_INTERVAL)
+        {
+            self.examine(evidence, value);
+        }
         self.charge(table, value);
         fingerprint
-    }
-
-    /// Returns whether new values go into the budget for a user's states, whose filling is the peak of most searches' memory.
-    fn fills_budget(&self) -> bool {
-        matches!(self.quota, Quota::Bytes(_)) && !self.is_sampling() && !self.is_exact()
     }
 
     /// Counts a new value against the quota, and narrows the sample if that is spent.
     fn charge(&self, table: &Table, value: &dyn Probe) {
         let (cost, quota) = match self.quota {
-            Quota::All => return,
+            Quota::All | Quota::Nothing => return,
             _ if self.is_exact() => return,
-            Quota::SmallSpace => (1, SMALL_SPACE),
+            Quota::Values(quota) if self.is_sampling() => ((quota / SMALL_SPACE).max(1), quota),
+            Quota::Values(quota) => (1, quota),
             // Even a sample of tiny states stays small enough for the CPU's cache.
-            Quota::Bytes(quota) if self.is_sampling() => {
+            Quota::Bytes(quota) | Quota::Untested(quota) if self.is_sampling() => {
                 (value.bytes().max(quota / SMALL_SPACE), quota)
             }
-            Quota::Bytes(quota) => (ENTRY_BYTES + value.bytes(), quota),
+            Quota::Bytes(quota) | Quota::Untested(quota) => (ENTRY_BYTES + value.bytes(), quota),
         };
         let spent = table.spent.fetch_add(cost, Ordering::Relaxed) + cost;
-        if spent > quota {
-            let doublings = (spent - quota) / (quota / DOUBLINGS_PER_QUOTA).max(1);
-            self.narrow(table, (FIRST_INTERVAL << doublings.min(MAX_DOUBLINGS)) - 1);
+        if spent <= quota {
+            return;
+        }
+        let _guard = lock(&self.examination_lock);
+        if matches!(self.quota, Quota::Bytes(_))
+            && !self.is_sampling()
+            && !self.is_exact()
+            && let Err(why) = self.examine_kept(table)
+        {
+            return self.distrust(why);
+        }
+        let doublings = (spent - quota) / (quota / DOUBLINGS_PER_QUOTA).max(1);
+        self.narrow(table, (FIRST_INTERVAL << doublings.min(MAX_DOUBLINGS)) - 1);
+    }
+
+    /// Tests the `Hash` on the states that fill the quota. A smaller search never pays for the test.
+    fn examine_kept(&self, table: &Table) -> Result<(), String> {
+        let evidence = self.evidence.get_or_init(Evidence::default);
+        for shard in &table.shards {
+            for (index, state) in lock(&shard.0).values().enumerate() {
+                let is_due = index.is_multiple_of(EXAMINATION_INTERVAL)
+                    && index / EXAMINATION_INTERVAL < EXAMINATIONS_PER_SHARD;
+                if (**state).has_new_shape(evidence) || is_due {
+                    evidence.examine(&**state)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn examine(&self, evidence: &Evidence, state: &dyn Examined) {
+        if self.doubt().is_none()
+            && let Err(why) = evidence.examine(state)
+        {
+            self.distrust(why);
         }
     }
 
@@ -335,13 +440,17 @@ impl Identifier {
 
     /// Records a collision between two unequal values, and switches from sampling to comparing all values.
     #[cold]
-    fn collide(&self, one: &dyn Debug, other: &dyn Debug) {
+    pub(crate) fn collide(&self, one: &dyn Debug, other: &dyn Debug) {
         let both = self
             .collision
             .get_or_init(|| format!("  {one:?}\n  {other:?}"));
         if self.is_shared {
             refuse_collision(both);
         }
+        self.stop_sampling();
+    }
+
+    fn stop_sampling(&self) {
         let _guard = lock(&self.mask_lock);
         // Without a mask, every state so far was compared and none was merged, so the search can go on.
         if self.mask.swap(0, Ordering::Relaxed) != 0 {

@@ -8,6 +8,7 @@
     reason = "most of this documentation is for contributors"
 )]
 
+pub mod actors;
 pub(crate) mod ancestry;
 pub mod assurance;
 pub mod audit;
@@ -23,11 +24,13 @@ pub mod diagnostics;
 pub mod digest;
 pub mod disk;
 pub mod edges;
+pub mod engine;
 pub mod error;
 mod evidence;
 pub mod fairness;
 pub mod fingerprint;
 pub mod frontier;
+mod held;
 pub mod identifier;
 pub mod invalid;
 pub mod limits;
@@ -53,7 +56,6 @@ pub mod sampling;
 pub mod signature;
 pub mod simulator;
 mod size;
-pub mod successor;
 pub mod time;
 pub(crate) mod values;
 pub mod visited;

@@ -96,8 +96,10 @@ pub enum Notice {
     LivenessGivenUp,
     /// The search ends because its files cannot be written or read, for this reason.
     DiskFailed(String),
-    /// Two unequal states, shown here, have one fingerprint. The search therefore compared all states by `==`.
+    /// Two unequal states or parts of states, shown here, have one hash. The search therefore compares by `==`.
     Collision(String),
+    /// The states' `Hash` has failed its test, for this reason. The search therefore compares all states by `==`.
+    Distrusted(String),
     /// Advice on how to make the check faster.
     Hint(String),
     /// The memoization tables do not fit into memory. The search starts again without them.
@@ -127,6 +129,9 @@ pub struct Provisional {
     pub saved: serde_json::Value,
 }
 
+const TRUST_HASH: &str =
+    "To count states with equal hashes as one, pass `--trust-hash` or call `Check::trust_hash`";
+
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -143,7 +148,11 @@ impl fmt::Display for Notice {
             Notice::DiskFailed(why) => write!(f, "the search on disk cannot continue: {why}"),
             Notice::Collision(states) => write!(
                 f,
-                "`Hash` does not tell these states apart, so all states were kept and compared:\n{states}"
+                "`Hash` does not tell these values apart, so the search compares them by `==`. {TRUST_HASH}:\n{states}"
+            ),
+            Notice::Distrusted(why) => write!(
+                f,
+                "`Hash` is not trusted, because {why}. All states are kept in memory and compared. {TRUST_HASH}"
             ),
             Notice::Hint(advice) => write!(f, "hint: {advice}"),
             Notice::Found(group) => write!(f, "{group}; the simulation continues"),

@@ -83,6 +83,11 @@ restrictions! {
         meaning: "The second search, with this larger bound, did not finish.",
         remedy: "Set that bound, which selects one complete search.",
     }
+    Depth (steps: usize) {
+        text: ["paths of at most {}", counted(*steps, "step")],
+        meaning: "A violation can need more steps.",
+        remedy: "Raise the bound `depth`, or remove it.",
+    }
     ExactTimers {
         text: ["timers fire exactly after their durations"],
         meaning: "Real clocks drift and jump, and processes pause.",

@@ -7,6 +7,10 @@ use crate::limits::{Notice, Observer};
 pub enum Retry {
     /// Two unequal states had one fingerprint, so the search may have merged others that it has not compared.
     Collision,
+    /// The states' `Hash` has failed its test, after the search had begun to rely on it.
+    Distrust,
+    /// The engine for actors cannot tell in which order stateright lists two actions.
+    TiedActions,
     /// The steps of a path have led to other states when they were taken again. The depth-first order may be the cause.
     Divergence,
     /// A liveness verdict may depend on the transitions that leave the model's boundary, which the graph lacks.
@@ -26,6 +30,10 @@ impl Retry {
     pub fn announce(self, observer: &dyn Observer) {
         observer.notice(&Notice::Restarted(match self {
             Retry::Collision => "to compare all states, because two had one fingerprint",
+            Retry::Distrust => "to compare all states, because their `Hash` is not trusted",
+            Retry::TiedActions => {
+                "with whole states, because `Ord` finds two unequal actions equal"
+            }
             Retry::Divergence => "breadth first, because a path did not replay",
             Retry::Boundary => "to check liveness at the boundary",
             Retry::Failure => "to find the path to a failure of the model",

@@ -1,4 +1,4 @@
-//! A frontier that stores whole states, for models without a memoized form.
+//! A frontier that stores its layers as a [`StateSpace`] returns them: as whole states, or as the rows of actors.
 
 use std::vec;
 
@@ -261,6 +261,7 @@ fn keep<M: StateSpace>(
 ) -> Vec<u64> {
     let new = unknown.into_iter().filter_map(|(number, state)| {
         fresh.get(number as usize)?.then(|| {
+            space.observe(&state);
             let bits = space.evaluate(&state, open);
             if let Some(next) = &mut next {
                 push(next, state);

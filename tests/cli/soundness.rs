@@ -87,7 +87,13 @@ fn report_states_that_a_large_space_was_sampled_at_full_size() {
         &models,
         "check --threads 1",
         0,
-        "64-bit fingerprint, and a sample by Eq",
+        "64-bit fingerprint; Hash agrees with Debug on a sample",
+    );
+    command(
+        &models,
+        "check --threads 1 --trust-hash",
+        0,
+        "Hash is declared to be their identity",
     );
     command(
         &models,

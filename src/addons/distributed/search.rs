@@ -226,7 +226,8 @@ impl Search<'_> {
         }
         let expanded = EarlyExit::apart(self.expand_layers())?;
         self.save()?;
-        if self.explored.complete {
+        let is_at_depth = expanded.is_ok() && self.explored.ends_at(self.setting.max_depth);
+        if self.explored.complete || is_at_depth {
             self.agree_on_signature(Some(self.setting.clock))?;
         }
         // Each process has taken only some of the steps, but all must report the same omissions.

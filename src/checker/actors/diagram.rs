@@ -5,7 +5,7 @@ use concord_search::model::{Lane, Mark, MarkKind};
 use concord_search::readable;
 use stateright::actor::{ActorModel, ActorModelAction, ActorModelState, Envelope, Id, Network};
 
-use super::parts::envelopes;
+use super::catalog::envelopes;
 use super::reaction::{react, runtime_of, subject};
 use super::{Action, SearchableActor, SearchableHistory};
 

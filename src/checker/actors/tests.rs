@@ -1,4 +1,4 @@
-//! Compares the memoized search of random actor systems with a brute-force search and with the unmemoized search.
+//! Compares the engine for actors with a brute-force search, with the search of whole states, and with stateright.
 
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use concord_distributed::Process;
+use concord_search::assurance::{Comparison, HashTrust};
 use concord_search::defects::start_lookahead_early;
 use concord_search::disk::Disk;
 use concord_search::fingerprint::hash;
@@ -18,9 +19,9 @@ use stateright::actor::{
     Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network, Out,
     model_timeout,
 };
-use stateright::{Expectation, Model};
+use stateright::{Checker as _, Expectation, Model};
 
-use crate::{Check, Checked};
+use crate::{Check, Checked, Runnable};
 
 fn draw(key: impl Hash, end: u64) -> u64 {
     hash(&key) % end
@@ -225,6 +226,11 @@ fn reference(model: &System, max_states: usize) -> Option<Counts> {
     (2..=max_states).contains(&counts.0).then_some(counts)
 }
 
+/// Runs a check from [`Check::new`] on whole states, as generic code does.
+fn run_on_whole_states(check: Check<System>) -> Checked<System> {
+    Runnable::run(&check)
+}
+
 fn counts(checked: &Checked<System>) -> Counts {
     assert!(checked.is_complete(), "{checked}");
     let steps = SAFETY.map(|name| checked.steps(name));
@@ -268,14 +274,14 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
         println!("seed {seed}");
         let is_live = draw((seed, 4), 2) == 0;
         let check = || with_properties(Check::actors(system(seed)), is_live);
-        let plain = with_properties(Check::new(system(seed)), is_live)
-            .breadth_first()
-            .run();
-        let mut all = vec![check().threads(1 + seed as usize % 2).run()];
+        let plain = with_properties(Check::new(system(seed)), is_live);
+        let plain = run_on_whole_states(plain.breadth_first());
+        let mut all = vec![
+            check().threads(1 + seed as usize % 2).breadth_first().run(),
+            check().wide_fingerprints().run(),
+        ];
         let spilling = Disk::temporary().spill_at(50);
-        // Liveness across a boundary takes a second, unmemoized search, in which stateright's timers can collide.
-        let is_cut = plain.assurance().unwrap().cut_transitions > Some(0);
-        let may_share = is_regular(seed) && !(is_live && is_cut);
+        let may_share = is_regular(seed);
         match draw((seed, 5), 3) {
             0 if may_share => {
                 let folder = tempfile::tempdir().unwrap();
@@ -327,6 +333,47 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
 }
 
 #[test]
+fn random_systems_get_the_counts_and_verdicts_of_stateright() {
+    start_lookahead_early();
+    let mut compared = HashMap::new();
+    for seed in 0..sized(240, 12_000) {
+        // Without a property that stays open, stateright would end its search at the violation.
+        let model = || system(seed).property(Expectation::Always, "all", |_, _| true);
+        let Some((states, ..)) = reference(&model(), sized(300, 3_000)) else {
+            continue;
+        };
+        let checked = Check::new(model())
+            .threads(1 + seed as usize / 12 % 2)
+            .run();
+        assert_eq!(checked.states(), states, "seed {seed}");
+        let baseline = model().checker().spawn_bfs().join();
+        // Stateright merges states whose `Hash` is equal, as it is if only the owner of a timer differs.
+        if baseline.unique_state_count() < states {
+            let trusting = Check::new(model()).trust_hash().breadth_first().run();
+            assert!(trusting.states() < states, "seed {seed}");
+            continue;
+        }
+        assert_eq!(
+            (checked.states(), checked.transitions() + 1),
+            (baseline.unique_state_count(), baseline.state_count() as u64),
+            "seed {seed}"
+        );
+        let steps = checked.steps("whole");
+        let path = baseline.discovery("whole");
+        assert_eq!(steps.is_some(), path.is_some(), "seed {seed}");
+        assert!(
+            steps <= path.map(|it| it.into_actions().len()),
+            "seed {seed}"
+        );
+        *compared.entry((seed % 6, steps.is_some())).or_insert(0) += 1;
+    }
+    println!("{} systems: {compared:?}", compared.values().sum::<usize>());
+    let networks = BTreeSet::from_iter(compared.keys().map(|(network, _)| network));
+    assert_eq!(networks.len(), 6);
+    assert!(compared.keys().any(|(_, is_violated)| *is_violated));
+}
+
+#[test]
 fn symmetry_gives_the_counts_of_the_unmemoized_search() {
     start_lookahead_early();
     let forget_delivery = |state: &SystemState| {
@@ -344,7 +391,7 @@ fn symmetry_gives_the_counts_of_the_unmemoized_search() {
         println!("seed {seed}");
         let [plain, memoized] = [Check::new, Check::actors].map(|check| {
             let check = with_properties(check(system(seed)), false).only("both");
-            let checked = check.symmetry_fn(forget_delivery).run();
+            let checked = Runnable::run(&check.symmetry_fn(forget_delivery));
             (
                 checked.states(),
                 checked.transitions(),
@@ -377,8 +424,8 @@ fn declared_boundary_overrides_the_model_boundary() {
                 || with_properties(check(system(seed).within_boundary(|_, _| false)), false);
             let declared =
                 || check().actors_boundary(|_, states, history| is_within(states, *history));
-            assert_eq!(counts(&declared().run()), bounded);
-            assert_eq!(counts(&check().unbounded().run()), unbounded);
+            assert_eq!(counts(&Runnable::run(&declared())), bounded);
+            assert_eq!(counts(&Runnable::run(&check().unbounded())), unbounded);
         }
         cut += usize::from(bounded.0 < unbounded.0);
     }
@@ -422,12 +469,12 @@ fn pingers(pairs: usize, calls: &'static AtomicUsize) -> ActorModel<Pinger> {
 }
 
 #[test]
-fn handlers_and_declared_predicates_are_memoized_on_disk_too() {
+fn check_of_an_actor_model_memoizes_handlers_and_declared_predicates_on_disk_too() {
     static HANDLED: AtomicUsize = AtomicUsize::new(0);
     static EVALUATED: AtomicUsize = AtomicUsize::new(0);
     let check = || {
         let evaluate = |_: &_, (): &()| EVALUATED.fetch_add(1, Ordering::Relaxed) < usize::MAX;
-        Check::actors(pingers(6, &HANDLED)).history_property(Expectation::Always, "rare", evaluate)
+        Check::new(pingers(6, &HANDLED)).history_property(Expectation::Always, "rare", evaluate)
     };
     let folder = tempfile::tempdir().unwrap();
     for disk in [None, Some(Disk::checkpoint(folder.path()))] {
@@ -456,7 +503,7 @@ fn opaque_property_is_evaluated_about_once_for_each_state_within_the_boundary() 
     };
     let checked = Check::actors(model).always("within", is_within).run();
     checked.assert_holds();
-    // A row that the cache has just evicted is evaluated again.
+    // The breadth-first share of a search can evaluate a state again.
     let (calls, states) = (EVALUATED.load(Ordering::Relaxed), checked.states());
     assert!((states..states + states / 10).contains(&calls), "{calls}");
 }
@@ -519,10 +566,92 @@ fn diagram_of_a_duplicating_network_repeats_a_message_only_after_all_copies() {
 }
 
 #[test]
-fn more_actors_than_parts_are_searched_unmemoized() {
+fn system_of_many_actors_holds_to_a_depth() {
     static CALLS: AtomicUsize = AtomicUsize::new(0);
-    let checked = Check::actors(pingers(40, &CALLS)).max_depth(1).run();
+    let check = Check::new(pingers(40, &CALLS)).always("all", |_, _| true);
+    let checked = check.depth(1).run();
+    checked.assert_holds();
     assert_eq!(checked.states(), 41);
+}
+
+#[test]
+fn rows_are_exact_within_the_budget_and_need_no_hash_beyond() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let comparison = |pairs| {
+        let checked = Check::new(pingers(pairs, &CALLS)).run();
+        assert_eq!(checked.states(), 6_usize.pow(pairs as u32));
+        let assurance = checked.assurance().unwrap();
+        (assurance.comparison, assurance.hash)
+    };
+    assert_eq!(comparison(6), (Comparison::Exact, None));
+    assert_eq!(
+        comparison(7),
+        (Comparison::Sampled, Some(HashTrust::Unneeded))
+    );
+}
+
+#[test]
+fn coarse_hash_of_a_part_is_reported() {
+    let is_searchable = |seed: &u64| reference(&system(*seed), 1200).is_some();
+    let mut irregular = (0..200).step_by(5).filter(is_searchable);
+    assert!(irregular.any(|seed| {
+        let text = Check::new(system(seed)).run().to_string();
+        text.contains("does not tell these values apart") && text.contains("is_hashed: false")
+    }));
+}
+
+#[test]
+fn messages_that_ord_cannot_tell_apart_are_searched_as_whole_states() {
+    #[derive(Clone, Debug, Eq, Hash, PartialEq)]
+    struct Job(u8);
+    impl Ord for Job {
+        fn cmp(&self, _: &Self) -> std::cmp::Ordering {
+            std::cmp::Ordering::Equal
+        }
+    }
+    impl PartialOrd for Job {
+        fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+            Some(self.cmp(other))
+        }
+    }
+
+    struct Worker;
+    impl Actor for Worker {
+        type Msg = Job;
+        type State = Vec<u8>;
+        type Timer = ();
+        type Random = ();
+        type Storage = ();
+
+        fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> Vec<u8> {
+            out.send(id, Job(0));
+            Vec::new()
+        }
+
+        fn on_msg(
+            &self,
+            id: Id,
+            done: &mut Cow<'_, Vec<u8>>,
+            _: Id,
+            job: Job,
+            out: &mut Out<Self>,
+        ) {
+            done.to_mut().push(job.0);
+            if job.0 == 0 {
+                (1..=4).for_each(|job| out.send(id, Job(job)));
+            }
+        }
+    }
+    let model = ActorModel::new((), ()).actor(Worker);
+    let model = model.init_network(Network::new_unordered_nonduplicating([]));
+    let check = Check::new(model).always("unordered", |_, state| {
+        *state.actor_states[0] != [0, 3, 1, 4, 2]
+    });
+    let checked = check.run();
+    assert_eq!(
+        (checked.states(), checked.steps("unordered")),
+        (66, Some(5))
+    );
 }
 
 #[test]

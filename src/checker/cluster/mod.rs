@@ -441,6 +441,10 @@ impl<P: Protocol> ModelExtension<Self> for Cluster<P> {
             })
     }
 
+    fn hash_doubt(&self) -> Option<&'static str> {
+        Some("concord cannot test it inside the state of a cluster")
+    }
+
     fn tabling<'a>(&'a self, wanted: Wanted<'a, Self>) -> Option<Tabling<'a>> {
         let mut machine = Machine::default();
         let learner = Memoized::new(self, wanted, &mut machine);

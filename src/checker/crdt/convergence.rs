@@ -512,7 +512,7 @@ impl<R: Replicated + 'static> From<Convergence<R>> for Check<ConvergenceModel> {
             .model()
             .check()
             .simulator(convergence.simulator());
-        check.definition.allowed = convergence.settings.allowed;
+        check.definition().allowed = convergence.settings.allowed;
         if convergence.settings.is_strict {
             check.strict()
         } else {

@@ -64,9 +64,9 @@ impl ConvergenceModel {
         let mut check = Check::with(model::Definition::lenient(), self)
             .named(name)
             .simulator(simulator);
-        check.definition.premises = premises;
+        check.definition().premises = premises;
         // A panic ends an execution, so no other property can hold without these.
-        check.definition.required = &[NO_PANIC, COMPARED];
+        check.definition().required = &[NO_PANIC, COMPARED];
         check.documented(properties).fail_fast()
     }
 

@@ -2,31 +2,28 @@
 
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-#[cfg(feature = "distributed")]
-use concord_distributed::Process;
 use concord_search::containment::contain;
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::Rerun;
-use concord_search::disk::Disk;
-use concord_search::error::SearchError;
 use concord_search::fairness::Strength;
 use concord_search::limits::{Limits, Observer, Progress};
 use concord_search::model::{
     Assumption, Checkable, Condition, Definition, Description, DynModel, Kind, Mode, Options,
-    Parameter, Premise, Property, PropertyInfo, SearchCode, Searchable, Settings, Stated, Typed,
+    Parameter, Premise, Property, PropertyInfo, SearchCode, Searchable, Stated, Typed,
 };
 use concord_search::omission::Omission;
 use concord_search::proof::Method;
 use concord_search::restriction::Restriction;
 use stateright::{Model, Representative};
 
-use super::backend::Backend;
 use super::checked::Checked;
-use super::plan::{Change, OpenCheck, Plan};
+use super::plan::Plan;
 use super::run::Search;
+use super::runnable::{Runnable, Setup};
 use super::simulation::{Walks, recheck};
 use crate::cluster::{Cluster, Protocol};
 #[cfg(feature = "logs")]
@@ -37,7 +34,7 @@ use concord_logs::conformance::{
 /// Checks the safety and liveness properties of any state machine.
 ///
 /// Describe the state machine as a stateright [`Model`]. Then add properties, fairness and limits with the methods of this
-/// builder, and call [`run`](Check::run). The model's own properties are checked first, and then those that you add. Each
+/// builder, and call [`run`](Runnable::run). The model's own properties are checked first, and then those that you add. Each
 /// predicate takes the model and a state. The manual is `docs/use/code/model.md`.
 ///
 /// # Example
@@ -89,21 +86,40 @@ use concord_logs::conformance::{
 /// assert_eq!(checked.verdict("no_lost_update"), Verdict::Violated);
 /// assert_eq!(checked.steps("no_lost_update"), Some(4));
 /// ```
-pub struct Check<M: Model> {
-    pub(crate) model: M,
-    pub(crate) definition: Definition<M>,
-    options: Options,
-    limits: Limits,
-    max_depth: Option<usize>,
-    seed: u64,
-    observer: Box<dyn Observer + Send + Sync>,
+pub struct Check<M: Model>(Runnable<M>);
+
+/// Provides the methods that run the check, unless the model is an `ActorModel`, which has its own.
+impl<M: Model> Deref for Check<M> {
+    type Target = Runnable<M>;
+
+    fn deref(&self) -> &Runnable<M> {
+        &self.0
+    }
+}
+
+impl<M: Model> Check<M> {
+    pub(crate) fn setup(&mut self) -> &mut Setup<M> {
+        self.0.get_mut()
+    }
+
+    pub(crate) fn definition(&mut self) -> &mut Definition<M> {
+        &mut self.setup().definition
+    }
+
+    pub(crate) fn of_setup(setup: Setup<M>) -> Self {
+        Check(Runnable::new(setup))
+    }
+
+    pub(crate) fn into_setup(self) -> Setup<M> {
+        self.0.take()
+    }
 }
 
 impl<M: Model + 'static> Check<M> {
     /// Creates a check of the model's own properties, on one thread and with only the default limit on memory.
     ///
     /// For a [`Checkable`] model, use [`Check::declared`]. A [`Cluster`] is refused, because it needs [`Check::cluster`].
-    /// For an `ActorModel`, [`Check::actors`] is usually faster.
+    /// An `ActorModel` gets the [engine for actors](Check::actors) if its type is known where the check is run.
     #[must_use]
     pub fn new(model: M) -> Self {
         Self::with(Definition::plain(), model)
@@ -129,11 +145,13 @@ impl<M: Model + 'static> Check<M> {
     where
         M: Checkable,
     {
-        Self::with(Definition::precompiled(), model)
+        let mut check = Self::with(Definition::precompiled(), model);
+        check.setup().options.is_built_in = true;
+        check
     }
 
     pub(crate) fn with(definition: Definition<M>, model: M) -> Self {
-        Check {
+        Check::of_setup(Setup {
             model,
             definition,
             options: Options {
@@ -144,14 +162,14 @@ impl<M: Model + 'static> Check<M> {
             max_depth: None,
             seed: 0,
             observer: Box::new(()),
-        }
+        })
     }
 
     /// Sets the model's name in reports and counterexamples. The default is the name of its type. A resumed checkpoint
     /// and the other processes of a distributed search must use the same name.
     #[must_use]
     pub fn named(mut self, name: impl Into<String>) -> Self {
-        self.definition.name = name.into();
+        self.definition().name = name.into();
         self
     }
 
@@ -159,7 +177,7 @@ impl<M: Model + 'static> Check<M> {
     /// maximum depth tries the pair invariant first.
     #[must_use]
     pub fn method(mut self, method: Method) -> Self {
-        self.options.method = method;
+        self.setup().options.method = method;
         self
     }
 
@@ -169,8 +187,8 @@ impl<M: Model + 'static> Check<M> {
         property: PropertyInfo,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.definition.properties.push(property);
-        self.definition
+        self.definition().properties.push(property);
+        self.definition()
             .predicates
             .push(Condition::Added(Arc::new(p)));
         self
@@ -226,7 +244,7 @@ impl<M: Model + 'static> Check<M> {
     ) -> Self {
         // It is checked as `true ~> p`.
         let trigger = Condition::Added(Arc::new(|_, _| true));
-        self.definition.predicates.push(trigger);
+        self.definition().predicates.push(trigger);
         self.property(PropertyInfo::new(name, Kind::AlwaysEventually), p)
     }
 
@@ -238,7 +256,7 @@ impl<M: Model + 'static> Check<M> {
         from: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
         to: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.definition
+        self.definition()
             .predicates
             .push(Condition::Added(Arc::new(from)));
         self.property(PropertyInfo::new(name, Kind::LeadsTo), to)
@@ -297,7 +315,7 @@ impl<M: Model + 'static> Check<M> {
     ) -> Self {
         let mut property = PropertyInfo::new(name, Kind::Always);
         property.is_transition = true;
-        self.definition.transitions.push((name, Arc::new(step)));
+        self.definition().transitions.push((name, Arc::new(step)));
         self.property(property, start)
     }
 
@@ -305,7 +323,7 @@ impl<M: Model + 'static> Check<M> {
     /// [`Check::terminates_when`]. An action counts even if it changes nothing or crosses the boundary.
     #[must_use]
     pub fn no_deadlock(mut self) -> Self {
-        self.definition.deadlock = true;
+        self.definition().deadlock = true;
         self
     }
 
@@ -316,7 +334,7 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.definition.termination.push(Arc::new(p));
+        self.definition().termination.push(Arc::new(p));
         self
     }
 
@@ -328,7 +346,7 @@ impl<M: Model + 'static> Check<M> {
         omission: Omission,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.definition.premises.push(Premise {
+        self.definition().premises.push(Premise {
             property: None,
             omission,
             condition: Condition::Added(Arc::new(p)),
@@ -344,7 +362,7 @@ impl<M: Model + 'static> Check<M> {
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
         let mut check = self.requires(omission, p);
-        let definition = &mut check.definition;
+        let definition = check.definition();
         if let Some(premise) = definition.premises.last_mut() {
             premise.property = definition.properties.last().map(|it| it.doc.name);
         }
@@ -354,7 +372,7 @@ impl<M: Model + 'static> Check<M> {
     /// Adds an omission that is known before the check.
     #[must_use]
     pub fn omits(mut self, omission: Omission) -> Self {
-        self.definition.omissions.push(omission);
+        self.definition().omissions.push(omission);
         self
     }
 
@@ -362,7 +380,7 @@ impl<M: Model + 'static> Check<M> {
     /// of it. The report of an inconclusive check has the name, such as `no_action:grant`.
     #[must_use]
     pub fn allow(mut self, name: impl Into<String>) -> Self {
-        self.definition.allowed.push(name.into());
+        self.definition().allowed.push(name.into());
         self
     }
 
@@ -370,7 +388,7 @@ impl<M: Model + 'static> Check<M> {
     /// printed with the verdict.
     #[must_use]
     pub fn restriction(mut self, restriction: impl Into<Restriction>) -> Self {
-        self.definition.restrictions.push(restriction.into());
+        self.definition().restrictions.push(restriction.into());
         self
     }
 
@@ -378,7 +396,7 @@ impl<M: Model + 'static> Check<M> {
     /// condition.
     #[must_use]
     pub fn required(mut self) -> Self {
-        if let Some(added) = self.definition.properties.last_mut() {
+        if let Some(added) = self.definition().properties.last_mut() {
             added.is_required = true;
         }
         self
@@ -411,7 +429,7 @@ impl<M: Model + 'static> Check<M> {
         explain: impl Fn(&M, &[M::State], &[M::Action]) -> String + Send + Sync + 'static,
     ) -> Self {
         if let Some(name) = self.last_property() {
-            self.definition.explainers.push((name, Arc::new(explain)));
+            self.definition().explainers.push((name, Arc::new(explain)));
         }
         self
     }
@@ -420,7 +438,7 @@ impl<M: Model + 'static> Check<M> {
     #[must_use]
     pub fn assumes(mut self, assumption: Assumption<M>) -> Self {
         if let Some(name) = self.last_property() {
-            self.definition.assumptions.push((Some(name), assumption));
+            self.definition().assumptions.push((Some(name), assumption));
         }
         self
     }
@@ -428,13 +446,13 @@ impl<M: Model + 'static> Check<M> {
     /// Adds an [`Assumption`] of every property.
     #[must_use]
     pub fn all_assume(mut self, assumption: Assumption<M>) -> Self {
-        self.definition.assumptions.push((None, assumption));
+        self.definition().assumptions.push((None, assumption));
         self
     }
 
-    fn last_property(&self) -> Option<&'static str> {
-        let added = self.definition.properties.last().map(|it| it.doc.name);
-        added.or_else(|| Some(self.model.properties().last()?.name))
+    fn last_property(&mut self) -> Option<&'static str> {
+        let added = self.definition().properties.last().map(|it| it.doc.name);
+        added.or_else(|| Some(self.setup().model.properties().last()?.name))
     }
 
     /// Sets the specification id, such as `CTR-S3`, of the most recently added property.
@@ -450,11 +468,11 @@ impl<M: Model + 'static> Check<M> {
     }
 
     fn document(mut self, change: impl FnOnce(&mut Property)) -> Self {
-        if let Some(added) = self.definition.properties.last_mut() {
+        if let Some(added) = self.definition().properties.last_mut() {
             change(&mut added.doc);
-        } else if let Some(own) = self.model.properties().last() {
+        } else if let Some(own) = self.setup().model.properties().last() {
             let blank = PropertyInfo::new(own.name, Kind::Always).doc;
-            change(self.definition.last_own.get_or_insert(blank));
+            change(self.definition().last_own.get_or_insert(blank));
         }
         self
     }
@@ -462,7 +480,7 @@ impl<M: Model + 'static> Check<M> {
     /// Attaches descriptions, ids and witnesses to the model's own properties, matched by name. Adds no property.
     #[must_use]
     pub fn documented(mut self, properties: fn(&M) -> Vec<Stated<M>>) -> Self {
-        self.definition.documentation = Some(properties);
+        self.definition().documentation = Some(properties);
         self
     }
 
@@ -484,7 +502,7 @@ impl<M: Model + 'static> Check<M> {
             Ok(())
         });
         let parameter = Parameter { name, get, set };
-        self.definition.parameters.push(parameter);
+        self.definition().parameters.push(parameter);
         self
     }
 
@@ -497,7 +515,7 @@ impl<M: Model + 'static> Check<M> {
         get: impl Fn(&M) -> u64 + Send + Sync + 'static,
         set: impl Fn(&mut M, u64) -> Result<(), String> + Send + Sync + 'static,
     ) -> Self {
-        self.definition.parameters.push(Parameter {
+        self.definition().parameters.push(Parameter {
             name,
             get: Box::new(move |model| get(model)),
             set: Box::new(set),
@@ -508,21 +526,21 @@ impl<M: Model + 'static> Check<M> {
     /// Skips the liveness properties.
     #[must_use]
     pub fn safety_only(mut self) -> Self {
-        self.options.safety_only = true;
+        self.setup().options.safety_only = true;
         self
     }
 
     /// Restricts the check to the named property. Call it repeatedly to select several.
     #[must_use]
     pub fn only(mut self, name: impl Into<String>) -> Self {
-        self.definition.only.push(name.into());
+        self.definition().only.push(name.into());
         self
     }
 
     /// Ends the search at the depth of the first safety violation.
     #[must_use]
     pub fn fail_fast(mut self) -> Self {
-        self.options.fails_fast = true;
+        self.setup().options.fails_fast = true;
         self
     }
 
@@ -537,8 +555,8 @@ impl<M: Model + 'static> Check<M> {
     /// it reports, and [`Check::max_states`] about twice as many.
     #[must_use]
     pub fn breadth_first(mut self) -> Self {
-        self.options.is_breadth_first = true;
-        self.options.is_depth_first = false;
+        self.setup().options.is_breadth_first = true;
+        self.setup().options.is_depth_first = false;
         self
     }
 
@@ -550,37 +568,51 @@ impl<M: Model + 'static> Check<M> {
     /// option.
     #[must_use]
     pub fn depth_first(mut self) -> Self {
-        self.options.is_depth_first = true;
+        self.setup().options.is_depth_first = true;
         self
     }
 
     /// Keeps the command from waiving a requirement of this check that a lowered `--bound` rules out, as `--strict`
-    /// does. [`Check::run`] waives nothing in any case.
+    /// does. [`run`](Runnable::run) waives nothing in any case.
     #[must_use]
     pub fn strict(mut self) -> Self {
-        self.options.is_strict = true;
+        self.setup().options.is_strict = true;
         self
     }
 
     /// Keeps every state in memory, and compares states by `==` whenever their fingerprints match. Otherwise, states
-    /// are kept up to about 64 MiB. Beyond that, only a sample is compared, and each successor with its parent.
+    /// are kept up to about 64 MiB, and beyond that only if their `Hash` does not agree with their `Debug` text.
+    ///
+    /// It overrides [`Check::trust_hash`].
     #[must_use]
     pub fn exact(mut self) -> Self {
-        self.options.is_exact = true;
+        self.setup().options.is_exact = true;
+        self
+    }
+
+    /// Declares that states with equal hashes are one state, as they are for stateright. The search then neither keeps
+    /// states nor tests their `Hash`.
+    ///
+    /// Use it if `Hash` deliberately omits a field, such as a growing history, or if you know that it omits nothing
+    /// although it [is not trusted](Check::exact). Of the states that share a hash, the search checks only one, so no
+    /// property or step may depend on an omitted field. An `ActorModel` is searched as whole states, which is slower.
+    #[must_use]
+    pub fn trust_hash(mut self) -> Self {
+        self.setup().options.trusts_hash = true;
         self
     }
 
     /// Sets the seed of the fingerprint function. Chance collisions differ from seed to seed.
     #[must_use]
     pub fn fingerprint_seed(mut self, seed: u64) -> Self {
-        self.options.hashing.seed = seed;
+        self.setup().options.hashing.seed = seed;
         self
     }
 
     /// Uses 128-bit instead of 64-bit fingerprints, which takes eight more bytes for each state.
     #[must_use]
     pub fn wide_fingerprints(mut self) -> Self {
-        self.options.hashing.is_wide = true;
+        self.setup().options.hashing.is_wide = true;
         self
     }
 
@@ -591,7 +623,7 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         selects: impl Fn(&M::Action) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.definition.weak.push(Box::new(selects));
+        self.definition().weak.push(Box::new(selects));
         self
     }
 
@@ -601,7 +633,7 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         selects: impl Fn(&M::Action) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.definition.strong.push(Box::new(selects));
+        self.definition().strong.push(Box::new(selects));
         self
     }
 
@@ -641,7 +673,7 @@ impl<M: Model + 'static> Check<M> {
     where
         K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
     {
-        let groups = &mut self.definition.groups;
+        let groups = &mut self.definition().groups;
         groups.push((
             strength,
             Box::new(move |model, _, action, keys, add| {
@@ -657,7 +689,7 @@ impl<M: Model + 'static> Check<M> {
     /// path continues while any action is enabled.
     #[must_use]
     pub fn may_stop(mut self) -> Self {
-        self.options.may_stop = true;
+        self.setup().options.may_stop = true;
         self
     }
 
@@ -668,14 +700,14 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         label: impl Fn(&M, &M::State) -> String + Send + Sync + 'static,
     ) -> Self {
-        self.definition.label = Some(Arc::new(label));
+        self.definition().label = Some(Arc::new(label));
         self
     }
 
     /// Enables symmetry reduction: states with the same [`Representative`] count as one. Transitions and properties
     /// must treat such states alike, which is checked on a sample.
     ///
-    /// The reduction is unsound for liveness. With a liveness property, [`Check::run`] reports an error, and the
+    /// The reduction is unsound for liveness. With a liveness property, [`run`](Runnable::run) reports an error, and the
     /// command reduces only under `--safety-only`.
     #[must_use]
     pub fn symmetry(self) -> Self
@@ -688,35 +720,48 @@ impl<M: Model + 'static> Check<M> {
     /// Enables [symmetry reduction](Check::symmetry) with a function that returns a state's representative.
     #[must_use]
     pub fn symmetry_fn(mut self, representative: fn(&M::State) -> M::State) -> Self {
-        self.options.symmetry = true;
+        self.setup().options.symmetry = true;
         self.representative(representative)
     }
 
     /// Declares a [symmetry](Check::symmetry) without enabling the reduction. The `--symmetry` flag enables it.
     #[must_use]
     pub fn representative(mut self, representative: fn(&M::State) -> M::State) -> Self {
-        self.definition.representative = Some(representative);
+        self.definition().representative = Some(representative);
         self
     }
 
     /// Sets the number of search threads. The result does not depend on it.
     #[must_use]
     pub fn threads(mut self, threads: usize) -> Self {
-        self.limits.threads = threads.max(1);
+        self.setup().limits.threads = threads.max(1);
         self
     }
 
     /// Sets the maximum number of states to store.
     #[must_use]
     pub fn max_states(mut self, states: usize) -> Self {
-        self.limits.max_states = Some(states);
+        self.setup().limits.max_states = Some(states);
         self
     }
 
-    /// Sets the maximum depth, in steps from an initial state.
+    /// Sets the bound `depth`, so that the check covers the states within this many steps of an initial state, and
+    /// misses none of them. `--bound depth=N` changes it.
+    ///
+    /// An invariant then holds "within N steps", and a `sometimes` property must be reached within them. A liveness
+    /// property can be violated, but it holds only if every state is nearer than the bound. Properties of transitions
+    /// also see the steps out of the last states.
+    #[must_use]
+    pub fn depth(mut self, steps: usize) -> Self {
+        self.definition().depth = Some(steps as u64);
+        self
+    }
+
+    /// Sets the maximum depth, in steps from an initial state. A search that reaches this limit is inconclusive. For a
+    /// pass to a depth, use [`Check::depth`].
     #[must_use]
     pub fn max_depth(mut self, steps: usize) -> Self {
-        self.max_depth = Some(steps);
+        self.setup().max_depth = Some(steps);
         self
     }
 
@@ -725,28 +770,28 @@ impl<M: Model + 'static> Check<M> {
     /// The default is three quarters of the machine's memory, or of the limit of the process's cgroup if that is less.
     #[must_use]
     pub fn memory(mut self, bytes: usize) -> Self {
-        self.limits.memory = Some(bytes);
+        self.setup().limits.memory = Some(bytes);
         self
     }
 
     /// Sets the maximum duration of the search.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.limits.timeout = Some(timeout);
+        self.setup().limits.timeout = Some(timeout);
         self
     }
 
-    /// Sets the seed of the random walks with which [`Check::run`] follows the search of a CRDT or of nodes. The default is 0.
+    /// Sets the seed of the random walks with which [`run`](Runnable::run) follows the search of a CRDT or of nodes. The default is 0.
     #[must_use]
     pub fn seed(mut self, seed: u64) -> Self {
-        self.seed = seed;
+        self.setup().seed = seed;
         self
     }
 
     /// Sets a callback that receives the search's progress about ten times a second.
     #[must_use]
     pub fn progress(mut self, tell: impl Fn(&Progress) + Send + Sync + 'static) -> Self {
-        self.observer = Box::new(ProgressFn(tell));
+        self.setup().observer = Box::new(ProgressFn(tell));
         self
     }
 
@@ -788,41 +833,18 @@ impl<M: Model + 'static> Check<M> {
         struct Key<S>(S);
         impl<S: PartialEq> Eq for Key<S> {}
 
-        let max_states = self.limits.max_states.unwrap_or(usize::MAX);
-        let boundary = self.definition.boundary.as_ref();
+        let setup = self.into_setup();
+        let max_states = setup.limits.max_states.unwrap_or(usize::MAX);
+        let boundary = setup.definition.boundary.as_ref();
         let key = |state: &M::State| {
-            concord_search::model::is_within(boundary, &self.model, state)
+            concord_search::model::is_within(boundary, &setup.model, state)
                 .then(|| Key(state.clone()))
         };
-        crate::graph::reachable::reached(&self.model, &key, max_states).graph
+        crate::graph::reachable::reached(&setup.model, &key, max_states).graph
     }
 }
 
 impl<M: Searchable> Check<M> {
-    /// Runs the check in memory, and returns its result. Explores every reachable state, unless a limit is reached or
-    /// the model panics.
-    ///
-    /// Once every property is violated or reached, the search ends with its breadth-first layer, so that an unbounded
-    /// model gets its result. It still visits the first 10,000 states. Without [`Check::max_states`], a violation limits
-    /// that to about a minute, so the counts of a slow model can depend on the machine. If all properties are
-    /// `sometimes`, the early end is a pass, although [`Checked::is_complete`] is false. To visit every state, add
-    /// `always("all", |_, _| true)`.
-    ///
-    /// A CRDT without `operations`, or nodes without `calls`, are then searched with larger bounds and
-    /// [simulated](Check::simulate), for a number of states and steps that does not depend on the machine. They go
-    /// further in the time that a [timeout](Check::timeout) leaves. A limit that ends this work [cuts](Checked::cuts) the
-    /// check.
-    ///
-    /// # Panics
-    ///
-    /// If a destructor of the checked code panics during another panic. The check runs on a new thread, so that on Unix
-    /// this does not abort the process.
-    #[must_use = "a violation is reported only through this result"]
-    pub fn run(self) -> Checked<M> {
-        let checked = self.run_on(Backend::Memory);
-        checked.expect("errors of a search in memory are part of its result")
-    }
-
     /// Takes random walks instead of searching. They can find violations, but the result never [holds](Checked::holds).
     /// Only the thread count, the timeout and the default limit on memory apply.
     ///
@@ -837,73 +859,21 @@ impl<M: Searchable> Check<M> {
     /// ends only its own walk.
     #[must_use = "a violation is reported only through this result"]
     pub fn simulate(self, walks: Walks) -> Checked<M> {
-        let checked = Checked::of(self.definition.name.clone(), move |job| {
-            let selected = self.definition.only.clone();
-            let model = Description::new(Typed::owned(self.model, self.definition), self.options);
+        let setup = self.into_setup();
+        let checked = Checked::of(setup.definition.name.clone(), move |job| {
+            let selected = setup.definition.only.clone();
+            let model =
+                Description::new(Typed::owned(setup.model, setup.definition), setup.options);
             let plan = Plan {
                 walks,
                 selected: &selected,
-                ..Plan::new(Search::new(job, &self.limits, &*self.observer))
+                ..Plan::new(Search::new(job, &setup.limits, &*setup.observer))
             };
             let model = model.guarded();
             let findings = plan.simulate(&model);
             Ok((model, findings))
         });
         checked.expect("errors of a simulation are part of its result")
-    }
-
-    /// Runs the check on disk, for a state space that exceeds [`Check::memory`] or for a resumable run.
-    ///
-    /// A checkpoint records the program, the model's name and bounds, and a sample of its behavior. Declare values that
-    /// the program reads at run time with [`Check::parameter`] or in [`Check::named`].
-    ///
-    /// States are never serialized, so any model works. A model that is not memoized is slower than in memory, because
-    /// its states are recomputed. It is slower still if its layers exceed 1/32 of the memory limit. If the liveness
-    /// graph outgrows that limit, safety is still checked, but the run is inconclusive and a note says why.
-    ///
-    /// The command's default memory limit follows the lowest limit of the process's cgroup (v1 or v2) and its
-    /// ancestors, including `memory.high`.
-    ///
-    /// # Errors
-    ///
-    /// If the files cannot be opened, or are the checkpoint of another search. A full disk is a limit, not an error.
-    pub fn run_on_disk(self, disk: &Disk) -> Result<Checked<M>, SearchError> {
-        self.run_on(Backend::Disk(disk.clone()))
-    }
-
-    /// Runs the check as one process of a distributed search. All processes must make the same call.
-    ///
-    /// # Errors
-    ///
-    /// If a process is lost or runs another search, or a checkpoint cannot be used. All later searches then fail too.
-    #[cfg(feature = "distributed")]
-    pub fn run_distributed(self, process: &Process) -> Result<Checked<M>, SearchError> {
-        self.run_on(Backend::Distributed(process.clone()))
-    }
-
-    fn run_on(self, backend: Backend) -> Result<Checked<M>, SearchError> {
-        Checked::of(self.definition.name.clone(), move |job| {
-            let mut model = Typed::owned(self.model, self.definition);
-            let mut search = Search::new(job, &self.limits, &*self.observer);
-            search.max_depth = self.max_depth;
-            search.wants_examples = true;
-            search.needs_all_counts = self.options.is_breadth_first;
-            search.prints_hint = true;
-            // A user who bounds the search or chooses its backend wants a search, and not a proof in its place.
-            let is_bounded = self.limits.max_states.or(self.max_depth).is_some();
-            let plan = Plan {
-                backend: &backend,
-                may_prove: matches!(backend, Backend::Memory) && !is_bounded,
-                ..Plan::new(search)
-            };
-            let open = Some(OpenCheck {
-                budget: self.limits.timeout,
-                max_states: self.limits.max_states,
-                seed: self.seed,
-            });
-            let describe = &mut |bounds: &[_]| describe(&mut model, self.options, bounds);
-            plan.check(describe, open)
-        })
     }
 
     /// Sets a function that constructs actions from log lines, for arguments that [`Model::actions`] cannot enumerate.
@@ -920,7 +890,7 @@ impl<M: Searchable> Check<M> {
         + Sync
         + 'static,
     ) -> Self {
-        self.definition.line_actions = Some(Arc::new(construct));
+        self.definition().line_actions = Some(Arc::new(construct));
         self
     }
 
@@ -932,7 +902,7 @@ impl<M: Searchable> Check<M> {
         mut self,
         holds: impl Fn(&M, &LogLine<'_>, &M::State, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.definition.line_constraints.push(Arc::new(holds));
+        self.definition().line_constraints.push(Arc::new(holds));
         self
     }
 
@@ -951,9 +921,10 @@ impl<M: Searchable> Check<M> {
     #[cfg(feature = "logs")]
     #[must_use]
     pub fn specification(self) -> Specification {
-        let name = self.definition.name.clone();
-        let model = Typed::owned(self.model, self.definition);
-        erased_specification(model, &name, None, Default::default()).limits(self.limits)
+        let setup = self.into_setup();
+        let name = setup.definition.name.clone();
+        let model = Typed::owned(setup.model, setup.definition);
+        erased_specification(model, &name, None, Default::default()).limits(setup.limits)
     }
 
     /// Replays a recorded counterexample on this model, and reports whether it still violates its property.
@@ -961,8 +932,8 @@ impl<M: Searchable> Check<M> {
     /// A step that can no longer be taken does not show a fix. The model is then checked again, with the saved bounds,
     /// depth and seed. If a limit of this check ends that too early, the counterexample is unusable.
     #[must_use]
-    pub fn rerun(self, recorded: &Counterexample) -> Rerun {
-        let limits = self.limits.clone();
+    pub fn rerun(mut self, recorded: &Counterexample) -> Rerun {
+        let limits = self.setup().limits.clone();
         self.rerun_within(recorded, &limits)
     }
 
@@ -978,25 +949,10 @@ impl<M: Searchable> Check<M> {
     }
 
     pub(crate) fn erase_with(self, code: SearchCode<M>) -> (Arc<dyn DynModel>, Options) {
-        let model = Typed::owned_with(self.model, self.definition, code);
-        (model, self.options)
+        let setup = self.into_setup();
+        let model = Typed::owned_with(setup.model, setup.definition, code);
+        (model, setup.options)
     }
-}
-
-/// Describes a model that nothing else refers to, with these bounds changed.
-fn describe(
-    model: &mut Arc<dyn DynModel>,
-    options: Options,
-    bounds: &[Change],
-) -> Description<'static> {
-    let settings = Settings {
-        bounds: Vec::from_iter(bounds.iter().map(|(name, to)| ((*name).to_owned(), *to))),
-        ..Settings::default()
-    };
-    let owned = Arc::get_mut(model).expect("earlier descriptions are dropped");
-    // A rejected bound leaves the model as it was.
-    let _ = owned.configure(&settings);
-    Description::new(Arc::clone(model), options)
 }
 
 impl<P: Protocol> Check<Cluster<P>> {

@@ -82,7 +82,8 @@ impl<M: Model> Checked<M> {
     /// Returns whether the search explored every reachable state, or a pair invariant covers them.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        self.summary.run.complete && !self.summary.run.notices.contains(&Notice::Decided)
+        let run = &self.summary.run;
+        run.complete && !run.notices.contains(&Notice::Decided) && run.within_steps().is_none()
     }
 
     /// Returns why the model could not be checked, such as a missing initial state. All verdicts are then unknown.
@@ -466,6 +467,11 @@ impl Details {
             ..
         } = self.doc;
         write!(f, "  {name}: {verdict}")?;
+        if let (Verdict::Holds | Verdict::Unreached, Some(steps)) =
+            (property.verdict, run.within_steps())
+        {
+            write!(f, " within {}", readable::counted(steps, "step"))?;
+        }
         let cause = self.path.as_ref().map_or("", |(_, it)| &it.cause);
         let mut why = property.why.as_deref();
         if run.strategy == Strategy::Simulation && property.checked_by.is_empty() {

@@ -17,7 +17,12 @@ pub(super) fn complete(
     backend: &Backend,
     clock: &Clock<'_>,
 ) -> Result<Comparison, Stop> {
-    if model.states.is_exact() {
+    let is_resumed = |notice: &Notice| matches!(notice, Notice::Resumed { .. });
+    let is_split = backend.is_distributed() || explored.notices.iter().any(is_resumed);
+    // A search that shares its fingerprints does not start again when it stops trusting `Hash`.
+    let has_unsafe_merges =
+        model.states.doubt().is_some() && (is_split || model.states.is_sampling());
+    if model.states.is_exact() && !has_unsafe_merges {
         return Ok(Comparison::Exact);
     }
     // A search that stops has computed more states than it has counted. Whether those fit the budget depends on the threads.
@@ -25,14 +30,12 @@ pub(super) fn complete(
         return Ok(Comparison::Sampled);
     }
     let is_decided = explored.early_answers.is_some();
-    let is_resumed = |notice: &Notice| matches!(notice, Notice::Resumed { .. });
-    let is_split = backend.is_distributed() || explored.notices.iter().any(is_resumed);
     // Of the states that another process or an earlier run has found, the signature recomputes only a small space.
-    if is_split && explored.states() > SMALL_SPACE {
+    if has_unsafe_merges || is_split && explored.states() > SMALL_SPACE {
         if !(explored.complete || is_decided) || !model.states.has_users_states() {
             return Ok(Comparison::Sampled);
         }
-        compare_nearest_states(model, clock)?;
+        compare_nearest_states(model, explored, clock)?;
     }
     if is_decided {
         return Ok(Comparison::Sampled);
@@ -40,14 +43,18 @@ pub(super) fn complete(
     Ok(model.comparison())
 }
 
-/// Visits the states breadth first until the budget is spent, so that one table compares them all. Every process visits
-/// the same states, so all of them report a collision.
-fn compare_nearest_states(model: &Description<'_>, clock: &Clock<'_>) -> Result<(), Stop> {
+/// Visits the states breadth first, so that one table compares them all, until the budget is spent and `Hash` is trusted.
+/// Every process visits the same states, so all of them report a collision.
+fn compare_nearest_states(
+    model: &Description<'_>,
+    explored: &Explored,
+    clock: &Clock<'_>,
+) -> Result<(), Stop> {
     model.states.clear();
     let fingerprint = |state: &_| Some(model.fingerprint(state));
-    let mut search = BreadthFirst::new(model, &fingerprint, usize::MAX);
+    let mut search = BreadthFirst::new(model, &fingerprint, usize::MAX).take(explored.expanded());
     while !model.states.is_sampling() && search.next().is_some() {
-        clock.check()?;
+        clock.stop_growing().map_or(Ok(()), Err)?;
     }
     Ok(())
 }

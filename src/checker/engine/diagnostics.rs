@@ -10,7 +10,7 @@ use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Clock, Notice, Observer, Progress};
-use concord_search::model::{Description, Schema, Verdict};
+use concord_search::model::{Description, Verdict};
 use concord_search::progress::Estimate;
 use concord_search::readable::escape;
 
@@ -30,7 +30,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 const NOTABLE: Duration = Duration::from_secs(2);
 
 const USE_ACTORS: &str =
-    "`Check::actors(model)` usually searches an `ActorModel` faster than `Check::new(model)`";
+    "this `ActorModel` is searched as whole states; `Check::actors(model)` is usually much faster";
 
 /// Adds the audits and the hint of a diagnosis to the findings, or replaces them after a failed audit, unless the caller
 /// defers that.
@@ -92,7 +92,7 @@ fn retake(model: &Description<'_>, path: &Path, cycle_start: Option<usize>) {
 /// if it seems endless. It counts the restarts, and passes on only those of a long search.
 pub(super) struct LongSearchWatch<'a> {
     observer: &'a dyn Observer,
-    schema: &'a Schema,
+    model: &'a Description<'a>,
     clock: &'a Clock<'a>,
     /// Whether an early audit may end the search. The processes of a distributed search must agree on an error.
     may_audit: bool,
@@ -100,6 +100,7 @@ pub(super) struct LongSearchWatch<'a> {
     prints: bool,
     wants_hint: Cell<bool>,
     has_advised_actors: Cell<bool>,
+    has_reported_hash: Cell<bool>,
     restarts: Cell<usize>,
     /// The time of the next report of progress, or `None` if the search has a limit.
     next_report: Cell<Option<Duration>>,
@@ -119,12 +120,13 @@ impl<'a> LongSearchWatch<'a> {
             || search.max_depth.is_some();
         LongSearchWatch {
             observer: search.observer,
-            schema: model.schema(),
+            model,
             clock,
             may_audit: matches!(backend, Backend::Memory | Backend::Disk(_)),
             prints: search.prints_hint && limits.memory.is_none(),
             wants_hint: Cell::new(!is_limited),
             has_advised_actors: Cell::new(false),
+            has_reported_hash: Cell::new(false),
             restarts: Cell::new(0),
             next_report: Cell::new((!is_limited).then_some(FIRST_REPORT)),
         }
@@ -136,6 +138,20 @@ impl<'a> LongSearchWatch<'a> {
         self.has_advised_actors.get().then(hint)
     }
 
+    /// Returns the notice about a coarse `Hash`, if there is one, and reports it the first time.
+    pub(super) fn report_hash(&self, is_running: bool) -> Option<Notice> {
+        let notice = self.model.hash_notice()?;
+        if !self.has_reported_hash.replace(true) {
+            // The search may now never end, or run out of memory.
+            if is_running {
+                self.report(&notice);
+            } else {
+                self.observer.notice(&notice);
+            }
+        }
+        Some(notice)
+    }
+
     fn with_restarts(&self, progress: &Progress) -> Progress {
         Progress {
             restarts: self.restarts.get(),
@@ -144,13 +160,17 @@ impl<'a> LongSearchWatch<'a> {
     }
 
     fn watch(&self, progress: &Progress) {
-        if self.schema.could_memoize
+        let schema = self.model.schema();
+        self.report_hash(true);
+        if schema.is_actor_model
+            && !schema.has_actor_engine
+            && !self.model.options.trusts_hash
             && progress.elapsed >= NOTABLE
             && !self.has_advised_actors.replace(true)
         {
-            self.observer.notice(&Notice::Hint(USE_ACTORS.to_owned()));
+            self.report(&Notice::Hint(USE_ACTORS.to_owned()));
         }
-        if let Some(diagnostics) = &self.schema.diagnostics {
+        if let Some(diagnostics) = &schema.diagnostics {
             let clock = self.clock;
             let has_stopped = || clock.stop().is_some();
             if self.may_audit
@@ -163,7 +183,7 @@ impl<'a> LongSearchWatch<'a> {
                 resume_unwind(abort);
             }
             if self.wants_hint.get()
-                && let Some(hint) = diagnostics.early_growth(&self.schema.bounds, progress)
+                && let Some(hint) = diagnostics.early_growth(&schema.bounds, progress)
             {
                 self.wants_hint.set(false);
                 self.report(&Notice::Hint(hint));

@@ -8,6 +8,7 @@ use concord_distributed as distributed;
 use concord_search::bfs::{Explored, SearchContext};
 use concord_search::digest::digest;
 use concord_search::disk::{Identity, Reloading};
+use concord_search::engine::Engine;
 use concord_search::error::SearchError;
 use concord_search::frontier::Detail;
 use concord_search::limits::{Notice, Stop};
@@ -15,6 +16,7 @@ use concord_search::liveness::Answer;
 use concord_search::lookahead::{self, Attempt, Speculation};
 use concord_search::memo::ReloadedRows;
 use concord_search::model::Description;
+use concord_search::signature::Signer;
 use concord_search::{bfs, disk, liveness};
 
 use super::backend::Backend;
@@ -47,7 +49,7 @@ pub(super) fn explore(
     let start = Instant::now();
     let rows = model.memoized(setting.pool, exploration.detail);
     let (answers, mut explored) = match (rows.map(ReloadedRows::new), backend) {
-        (Some(rows), Backend::Memory) => exploration.run(Box::new(rows), true, backend),
+        (Some(rows), Backend::Memory) => exploration.memoized(rows, backend),
         (Some(rows), _) => exploration.while_tables_fit(rows, backend),
         (None, Backend::Memory) => exploration.looking_ahead(speculation),
         (None, _) => exploration.unmemoized(backend),
@@ -70,10 +72,16 @@ struct Exploration<'a> {
 
 impl Exploration<'_> {
     fn unmemoized(&self, backend: &Backend) -> Searched {
-        // A withdrawn lookahead has sampled the same states under other fingerprints.
-        self.model.states.clear();
-        let states = self.model.values(self.setting.pool, self.detail);
-        self.run(states, false, backend)
+        let engine = Engine::new(self.model, self.setting.pool);
+        self.run(engine.frontier(self.detail), &|| engine.signer(), backend)
+    }
+
+    fn memoized(&self, rows: ReloadedRows<'_>, backend: &Backend) -> Searched {
+        let signer = || {
+            let signer = self.model.memoized_signer();
+            signer.expect("the search is memoized too")
+        };
+        self.run(Box::new(rows), &signer, backend)
     }
 
     /// Searches in memory with the lookahead or, failing that, without it.
@@ -99,7 +107,7 @@ impl Exploration<'_> {
         }
         // The allocator may not return the tables' memory, so the second search needs some room beside them.
         setting.clock.memory().hold_reserve();
-        let result = self.run(Box::new(rows), true, backend);
+        let result = self.memoized(rows, backend);
         let needs_reserve = setting.clock.memory().release_reserve();
         let (answers, mut first) = result?;
         let stops = answers.iter().filter_map(|it| it.as_ref().err());
@@ -133,10 +141,10 @@ impl Exploration<'_> {
         }
     }
 
-    fn run(
+    fn run<'s>(
         &self,
         mut states: Box<dyn Reloading + '_>,
-        is_memoized: bool,
+        signer: &dyn Fn() -> Box<dyn Signer + 's>,
         backend: &Backend,
     ) -> Searched {
         let Exploration {
@@ -148,7 +156,6 @@ impl Exploration<'_> {
         let is_liveness = |at: &usize| model.properties[*at].kind.is_liveness();
         let questions = (0..model.properties.len()).filter(is_liveness);
         let questions: Vec<_> = questions.map(|at| model.liveness(at)).collect();
-        let signer = || model.signer(is_memoized);
         let mut explored = match backend {
             Backend::Memory => bfs::explore(states.frontier(), setting, None),
             Backend::Disk(disk) => {
@@ -172,8 +179,11 @@ impl Exploration<'_> {
         if let Some(answers) = &mut explored.early_answers {
             return Ok((std::mem::take(answers), explored));
         }
-        // A partial graph may contain a violation too, but only the state limit cuts it reproducibly.
-        let is_reproducible = explored.complete || explored.stop == Some(Stop::States);
+        // A partial graph may contain a violation too, but only the state limit and the bound on the depth cut it
+        // reproducibly.
+        let is_reproducible = explored.complete
+            || explored.stop == Some(Stop::States)
+            || explored.ends_at(model.schema().depth);
         let answers = match explored.edges.is_some() && is_reproducible {
             true => liveness::violations(&explored, &questions, setting.clock, setting.pool),
             false => Vec::new(),
@@ -198,6 +208,7 @@ fn identity(model: &Description<'_>, job: Job<'_>) -> Identity {
         model: format!("{}@{}", job.model, job.origin().variant),
         bounds: model.schema().bounds.clone().into(),
         digest: digest(&(Vec::from_iter(properties), &model.kinds.declared, first)),
+        trusts_hash: model.options.trusts_hash,
         name: model.schema().name.clone(),
         hashing: model.options.hashing,
         is_exact: model.options.is_exact,

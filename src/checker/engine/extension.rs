@@ -73,10 +73,11 @@ impl<M: Model + 'static> CheckExtension<M> for Check<M> {
         wrap: impl FnOnce(M) -> W,
         inner: fn(&mut W) -> &mut M,
     ) -> Check<W> {
-        let mut check = Check::precompiled(wrap(self.model));
-        check.definition.restrictions = self.definition.restrictions;
-        for Parameter { name, get, set } in self.definition.parameters {
-            check.definition.parameters.push(Parameter {
+        let setup = self.into_setup();
+        let mut check = Check::precompiled(wrap(setup.model));
+        check.definition().restrictions = setup.definition.restrictions;
+        for Parameter { name, get, set } in setup.definition.parameters {
+            check.definition().parameters.push(Parameter {
                 name,
                 get: Box::new(move |model| get(inner(model))),
                 set: Box::new(move |model, to| set(inner(model), to)),
@@ -86,22 +87,23 @@ impl<M: Model + 'static> CheckExtension<M> for Check<M> {
     }
 
     fn diagnostics(mut self, diagnostics: Arc<dyn Diagnostics>) -> Self {
-        self.definition.diagnostics = Some(diagnostics);
+        self.definition().diagnostics = Some(diagnostics);
         self
     }
 
     fn simulator(mut self, simulator: Arc<dyn Simulator>) -> Self {
-        self.definition.simulator = Some(simulator);
+        self.definition().simulator = Some(simulator);
         self
     }
 
     fn prover(mut self, prover: impl Fn(&M) -> Arc<dyn Prover> + Send + Sync + 'static) -> Self {
-        self.definition.prover = Some(Box::new(prover));
+        self.definition().prover = Some(Box::new(prover));
         self
     }
 
     fn reducible(mut self) -> Self {
-        self.definition.reducible = Some(self.definition.closures());
+        let definition = self.definition();
+        definition.reducible = Some(definition.closures());
         self
     }
 
@@ -110,7 +112,7 @@ impl<M: Model + 'static> CheckExtension<M> for Check<M> {
         name: &'static str,
         quantity: impl Fn(&M, &M::State) -> u64 + Send + Sync + 'static,
     ) -> Self {
-        let earlier = self.definition.quantities.first();
+        let earlier = self.definition().quantities.first();
         let limit = earlier.map_or_else(Arc::default, |it| Arc::clone(&it.limit));
         if earlier.is_none() {
             let [read, written] = [&limit; 2].map(Arc::<AtomicU64>::clone);
@@ -121,7 +123,7 @@ impl<M: Model + 'static> CheckExtension<M> for Check<M> {
             self = self.parameter_fn(BELOW, move |_| read.load(Relaxed), set);
         }
         let greatest = Arc::<AtomicU64>::default();
-        self.definition.quantities.push(Quantity {
+        self.definition().quantities.push(Quantity {
             name,
             greatest: Arc::clone(&greatest),
             limit: Arc::clone(&limit),
@@ -146,7 +148,7 @@ impl<M: Model + 'static> CheckExtension<M> for Check<M> {
         mut self,
         groups: impl Fn(&M, &M::State, &M::Action) -> Vec<K> + Send + Sync + 'static,
     ) -> Self {
-        self.definition.groups.push((
+        self.definition().groups.push((
             Strength::Strong,
             Box::new(move |model, state, action, keys, add| {
                 let state = state.expect("a cluster passes the source state");

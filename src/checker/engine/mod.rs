@@ -16,6 +16,7 @@ mod order;
 pub(crate) mod plan;
 pub(crate) mod report;
 pub(crate) mod run;
+pub(crate) mod runnable;
 mod shape;
 pub(crate) mod simulation;
 mod slow_property;
@@ -41,7 +42,7 @@ pub use simulation::{Coverage, Walks};
 ///
 /// # Errors
 ///
-/// As [`Check::run_on_disk`](crate::Check::run_on_disk). Errors of a search in memory are part of its result.
+/// As [`Check::run_on_disk`](crate::Runnable::run_on_disk). Errors of a search in memory are part of its result.
 pub fn search_unaudited(
     model: &Description<'_>,
     job: Job<'_>,

@@ -138,7 +138,8 @@ pub struct Run {
     pub depth: usize,
     /// Whether the whole state space was explored or covered by a proof, and every property was decided. For a
     /// sampled model, whose strategy is `simulation`, it means only that all walks of the check were taken. A large
-    /// search whose properties are all `sometimes` is complete once it has reached them.
+    /// search whose properties are all `sometimes` is complete once it has reached them, and one with the bound `depth`
+    /// once it has all states within that bound.
     pub complete: bool,
     /// The run's duration in seconds.
     pub seconds: f64,
@@ -295,6 +296,11 @@ impl Run {
     /// Returns the [states of an unfinished search under a larger bound](Assurance::partial_states).
     pub fn partial_states(&self) -> Option<usize> {
         self.assurance.as_ref()?.partial_states
+    }
+
+    /// Returns the [number of steps that the verdicts cover](Assurance::within_steps), if the model has longer paths.
+    pub fn within_steps(&self) -> Option<usize> {
+        self.assurance.as_ref()?.within_steps
     }
 
     /// Returns whether random walks have taken the place of a search, so that a pass proves nothing about it.

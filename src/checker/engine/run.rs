@@ -20,6 +20,7 @@ use concord_search::model::{
     BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict,
 };
 use concord_search::pool::ThreadPool;
+use concord_search::restriction::Restriction;
 use concord_search::retry::Retry;
 use concord_search::time::Deadline;
 
@@ -37,6 +38,12 @@ use super::{comparison, symmetry, vacuity};
 /// boundary.
 const STARVES_CUT_ACTION: &str =
     "this path is fair only without a transition that leads beyond the boundary";
+
+/// The explanation for a liveness property that has no counterexample within the bound on the depth.
+const NEEDS_LONGER_PATHS: &str =
+    "a search to the bound `depth` cannot show that a liveness property holds";
+const ACTOR_MEMORY: &str = "the search of an `ActorModel` keeps each distinct actor state, message and history in memory; \
+    if these are large, try `--trust-hash` or `Check::trust_hash`";
 
 /// The reason reported when a path cannot be replayed to produce its counterexample.
 pub(super) const DIVERGED: &str =
@@ -120,6 +127,7 @@ impl<'a> Search<'a> {
             search: Search {
                 observer,
                 limits: &limits,
+                max_depth: self.max_depth.into_iter().chain(model.schema().depth).min(),
                 ..*self
             },
             clock,
@@ -133,12 +141,15 @@ impl<'a> Search<'a> {
             result => result?,
         };
         findings.run.notices.splice(..0, observer.given_hint());
+        findings
+            .run
+            .notices
+            .splice(..0, observer.report_hash(false));
         self.add_caveats(model, &limits, &mut findings);
         Ok(findings)
     }
 
-    /// Adds the gaps of a search that the user has not asked for: the default memory limit, omitted properties and a
-    /// collision of fingerprints.
+    /// Adds the gaps of a search that the user has not asked for: the default memory limit and omitted properties.
     fn add_caveats(&self, model: &Description<'_>, limits: &Limits, findings: &mut Findings) {
         // The user has set no limit, so the report must say which one the search has reached. Under `ulimit`, that may
         // not be the default one. A violation decides the run, however early the search has ended.
@@ -160,10 +171,13 @@ impl<'a> Search<'a> {
             let finding = Finding::new(*property, Verdict::Unknown).because(why);
             findings.properties.push(finding);
         }
-        if let Some(states) = model.states.collision() {
-            let notice = Notice::Collision(states.to_owned());
-            self.observer.notice(&notice);
-            findings.run.notices.insert(0, notice);
+        if findings.run.stop == Some(Stop::Memory)
+            && model.uses_actor_engine()
+            && !model.options.is_exact
+        {
+            let hint = Notice::Hint(ACTOR_MEMORY.to_owned());
+            self.observer.notice(&hint);
+            findings.run.notices.insert(0, hint);
         }
     }
 
@@ -294,11 +308,21 @@ impl Phases<'_> {
     ) -> Result<(Findings, u64), SearchError> {
         let observer = self.search.observer;
         loop {
+            let used_actor_engine = model.uses_actor_engine();
             let Some(result) = catch_restart(|| self.explore(model, backend)) else {
-                Retry::Collision.announce(observer);
+                let retry = match model.hash_notice() {
+                    _ if used_actor_engine && !model.uses_actor_engine() => Retry::TiedActions,
+                    Some(Notice::Distrusted(_)) => Retry::Distrust,
+                    _ => Retry::Collision,
+                };
+                retry.announce(observer);
                 continue;
             };
             let (answers, explored) = result?;
+            if backend.is_distributed() && backend.any(model.states.doubt().is_some())? {
+                let why = "it has failed its test in another process";
+                model.states.distrust(why.to_owned());
+            }
             let cut = explored.cut;
             let mut findings = self.conclude(model, backend, answers, explored);
             if has_diverged(&findings) {
@@ -324,8 +348,11 @@ impl Phases<'_> {
         answers: Vec<Answer>,
         mut explored: Explored,
     ) -> Findings {
+        // A search that stops at once forgets all violations but the first.
+        let is_at_bound = explored.ends_at(model.schema().depth) && !self.search.stops_at_once;
+        explored.complete |= is_at_bound;
         let mut assurance = self.audit(model, backend, &mut explored);
-        let (properties, stop) = self.verdicts(model, &explored, answers);
+        let (mut properties, stop) = self.verdicts(model, &explored, answers);
         let origin = self.search.job.origin();
         let threads = self.search.limits.threads;
         let states = explored.states() + explored.ahead.states;
@@ -339,6 +366,18 @@ impl Phases<'_> {
         let omissions = vacuity::of_search(model, &explored, &run);
         let has_all_states = run.complete;
         assurance.restrictions = vacuity::restrictions(model, &run);
+        if is_at_bound {
+            assurance.within_steps = Some(run.depth);
+            let restriction = Restriction::Depth { steps: run.depth };
+            assurance.restrictions.push(restriction);
+            for finding in &mut properties {
+                if finding.property.kind.is_liveness() && finding.verdict != Verdict::Violated {
+                    finding.verdict = Verdict::Unknown;
+                    finding.why = Some(NEEDS_LONGER_PATHS.to_owned());
+                    finding.path = None;
+                }
+            }
+        }
         // The search has ended before its last state, because every property was decided.
         if explored.early_answers.is_some() {
             self.search.observer.notice(&Notice::Decided);
@@ -393,6 +432,7 @@ impl Phases<'_> {
             explored.complete = explored.stop.is_none();
         }
         let mut assurance = model.options.hashing.assurance(comparison);
+        assurance.hash = model.hash_trust();
         assurance.symmetry = has_symmetry;
         assurance.cut_transitions = explored.complete.then_some(explored.cut);
         assurance

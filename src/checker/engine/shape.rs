@@ -2,6 +2,7 @@
 
 use concord_search::bfs::{SearchContext, explore};
 use concord_search::digest::first_digits;
+use concord_search::engine::Engine;
 use concord_search::frontier::{Detail, Frontier, Steps};
 use concord_search::identifier::restarting;
 use concord_search::limits::{Clock, Limits};
@@ -39,7 +40,9 @@ fn search(model: &Description<'_>) -> String {
     let mut run = |frontier: &mut dyn Frontier| explore(frontier, &setting, Some(&mut note));
     let explored = match model.memoized(setting.pool, Detail::Graph) {
         Some(mut rows) => run(&mut rows),
-        None => run(model.values(setting.pool, Detail::Graph).frontier()),
+        None => run(Engine::new(model, setting.pool)
+            .frontier(Detail::Graph)
+            .frontier()),
     };
     for kind in &model.kinds.declared {
         sum.0.update(kind);

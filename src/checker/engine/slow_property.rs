@@ -42,8 +42,8 @@ pub(super) fn hint(
     let open = model.compiled.open(&explored.found);
     let name = slower_than(elapsed.mul_f64(share / 2.0), model, open, &sample)?;
     Some(format!(
-        "the property {name:?} takes most of the time. If it does not read the network, `Check::actors` memoizes it when \
-         it is declared with `history_property`, `actors_property` or `actors_and_history_property`"
+        "the property {name:?} takes most of the time. If it does not read the network, it is memoized when it is \
+         declared with `history_property`, `actors_property` or `actors_and_history_property`"
     ))
 }
 

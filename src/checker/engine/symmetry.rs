@@ -35,9 +35,16 @@ pub(super) fn audit(
     };
     let mut nearest = IndexSet::<State>::from_iter(model.initial());
     let mut at = 0;
+    let mut depth = 0;
+    let mut layer_end = nearest.len();
     while let Some(state) = nearest.get_index(at).cloned() {
+        if at == layer_end {
+            depth += 1;
+            layer_end = nearest.len();
+        }
         audit.check(&state, at < SAMPLES || at % INTERVAL == 0)?;
-        if nearest.len() <= SMALL_SPACE {
+        // The search has not missed a state beyond the bound on the depth.
+        if nearest.len() <= SMALL_SPACE && Some(depth) != model.schema().depth {
             nearest.extend(model.enabled(&state).map(|(_, next)| next));
         }
         at += 1;

@@ -54,7 +54,7 @@ pub(super) fn of_search(model: &Description<'_>, explored: &Explored, run: &Run)
         }
     }
     // Data types and nodes say more precisely what has not happened.
-    if run.states == 1 && model.schema().simulator.is_none() {
+    if run.states == 1 && model.schema().simulator.is_none() && model.schema().depth != Some(0) {
         let message = "the model never leaves its initial state; enable an action that changes it";
         omissions.push(Omission::new("no_change", message));
     }

@@ -190,7 +190,6 @@ fn add_list(steps: &[Step], machine: &mut Machine) -> u32 {
         Entry::Move(machine.add_move(&Move {
             kind: *kind,
             label: *label,
-            rank: 0,
             changes,
             later: None,
         }))

@@ -107,8 +107,8 @@ impl<M: Processes> Check<M> {
     /// Counts, verdicts and counterexamples do not change. A state with more than 64 parts is not memoized.
     #[must_use]
     pub fn memoize(mut self) -> Self {
-        let infers_kinds = !self.definition.declares_kinds();
-        self.definition.memoizer = Some(Box::new(move |model, wanted| {
+        let infers_kinds = !self.definition().declares_kinds();
+        self.definition().memoizer = Some(Box::new(move |model, wanted| {
             learner::memoize(model, wanted, infers_kinds)
         }));
         self

@@ -68,6 +68,8 @@ pub struct CheckOptions {
     pub allow: Vec<String>,
     /// Whether all states are kept and compared by `==`.
     pub exact: bool,
+    /// Whether states with equal hashes count as one.
+    pub trust_hash: bool,
     /// The seed of the fingerprint function.
     pub fingerprint_seed: Option<u64>,
     /// Whether fingerprints have 128 bits.

@@ -106,7 +106,7 @@ impl Named {
             Source::OnDemand(Arc::new(move || {
                 let mut check = build(budget);
                 if let Some(variant) = &variant {
-                    (variant.make)(&mut check.model);
+                    (variant.make)(&mut check.setup().model);
                 }
                 check.erase_with(code())
             }))
@@ -203,6 +203,7 @@ impl Named {
         options.fails_fast |= added.fail_fast;
         options.is_strict |= added.strict;
         options.is_exact |= added.exact;
+        options.trusts_hash |= added.trust_hash;
         options.method = added.method.unwrap_or(options.method);
         options.hashing.is_wide |= added.wide_fingerprints;
         options.hashing.seed = added.fingerprint_seed.unwrap_or(options.hashing.seed);

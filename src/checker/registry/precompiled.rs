@@ -64,7 +64,7 @@ impl<M: Checkable> From<Precompiled<M>> for Named {
         let build = model.check;
         let check = move |budget| {
             let mut check = build(budget);
-            check.definition.complete();
+            check.definition().complete();
             check
         };
         Named::on_demand(model.name, Arc::new(check), model.variants, model.code)

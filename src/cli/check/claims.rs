@@ -250,11 +250,13 @@ fn comparison(claims: &[Claim<'_>], is_wanted: bool) -> Option<String> {
     let mut weakest = searches.next()?.assurance.clone();
     for Claim { assurance, .. } in searches {
         weakest.comparison = weakest.comparison.max(assurance.comparison);
+        weakest.hash = weakest.hash.max(assurance.hash);
         weakest.fingerprint_bits = weakest.fingerprint_bits.min(assurance.fingerprint_bits);
         weakest.symmetry |= assurance.symmetry;
         *weakest.cut_transitions.get_or_insert(0) += assurance.cut_transitions.unwrap_or(0);
     }
     let is_plain = weakest.comparison == Comparison::Exact
+        && weakest.hash.is_none()
         && !weakest.symmetry
         && weakest.fingerprint_seed == 0
         && weakest.cut_transitions.unwrap_or(0) == 0;

@@ -75,6 +75,7 @@ impl Check {
             (self.deadlock, "--deadlock"),
             (self.strict, "--strict"),
             (self.exact, "--exact"),
+            (self.trust_hash, "--trust-hash"),
             (self.wide_fingerprints, "--wide-fingerprints"),
             (self.fail_fast, "--fail-fast"),
         ] {

@@ -99,7 +99,7 @@ pub struct Check {
 
     /// Change a bound in the models that have it, for example `calls=4`. May be repeated. A variant may escape under
     /// smaller bounds. If no selected model has the bound, the error names those that do. A lowered bound waives the
-    /// requirements that it rules out.
+    /// requirements that it rules out. Every model has the bound `depth`, the number of steps from an initial state.
     #[arg(long, value_name = "NAME=N", help_heading = "What to check")]
     bound: Vec<BoundChange>,
 
@@ -222,6 +222,12 @@ pub struct Check {
     #[serde(default)]
     #[arg(help_heading = "Method", hide_short_help = true)]
     exact: bool,
+
+    /// Count states with equal hashes as one, as stateright does. No state is kept, and Hash is not tested.
+    #[arg(long, conflicts_with = "exact")]
+    #[serde(default)]
+    #[arg(help_heading = "Method", hide_short_help = true)]
+    trust_hash: bool,
 
     /// Seed of the fingerprint function. A second run with another seed guards against collisions.
     #[arg(long, value_name = "S")]

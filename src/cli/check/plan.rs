@@ -112,6 +112,7 @@ impl Check {
         options.strict = self.strict;
         options.allow.clone_from(&self.allowed.names);
         options.exact = self.exact;
+        options.trust_hash = self.trust_hash;
         options.fingerprint_seed = self.fingerprint_seed;
         options.wide_fingerprints = self.wide_fingerprints;
         options.method = self.method.map(MethodName::method);

@@ -129,7 +129,12 @@ fn runs(check: &Check) -> impl PartialEq {
         check.hosts.is_some(),
         check.workers,
         (&check.property, check.deadlock, check.no_comparisons),
-        (check.exact, check.fingerprint_seed, check.wide_fingerprints),
+        (
+            check.exact,
+            check.trust_hash,
+            check.fingerprint_seed,
+            check.wide_fingerprints,
+        ),
     )
 }
 

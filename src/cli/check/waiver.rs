@@ -8,6 +8,7 @@ use concord_checker::engine::{Backend, Run};
 use concord_checker::registry::{Budget, Subject};
 use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Stop};
+use concord_search::model::DEPTH;
 use concord_search::omission::Omission;
 
 use crate::options::BoundChange;
@@ -45,7 +46,8 @@ pub(super) fn apply(
     let defaults = model.bounds(budget);
     let is_lowered = |change: &&BoundChange| {
         let default = defaults.get(&change.name).and_then(|it| it.as_u64());
-        default.is_some_and(|default| change.to < default)
+        // Without a default, the depth is unbounded.
+        default.map_or(change.name == DEPTH, |default| change.to < default)
     };
     let (lowered, others): (Vec<_>, Vec<_>) = changes.iter().partition(is_lowered);
     if lowered.is_empty() {

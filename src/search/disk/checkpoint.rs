@@ -32,6 +32,7 @@ pub struct Identity {
     pub bounds: Value,
     pub hashing: Hashing,
     pub is_exact: bool,
+    pub trusts_hash: bool,
     /// A digest of the properties, the initial states and their transitions.
     pub digest: String,
     /// The process's index and the number of processes, in a distributed search.
@@ -122,7 +123,7 @@ impl Identity {
     }
 
     /// Returns the fields that a checkpoint must match, the most informative first.
-    pub fn fields(&self) -> Result<[(&'static str, Value); 11], SearchError> {
+    pub fn fields(&self) -> Result<[(&'static str, Value); 12], SearchError> {
         let program = program().map_err(SearchError::io("the file of this program"))?;
         Ok([
             ("schema", SCHEMA.into()),
@@ -134,6 +135,7 @@ impl Identity {
             ("fingerprint_seed", self.hashing.seed.into()),
             ("fingerprint_bits", self.hashing.bits().into()),
             ("exact", self.is_exact.into()),
+            ("trust_hash", self.trusts_hash.into()),
             ("digest", self.digest.as_str().into()),
             ("process", self.process.clone().into()),
         ])
@@ -224,6 +226,7 @@ mod tests {
             bounds: Value::Null,
             hashing: Hashing::default(),
             is_exact: false,
+            trusts_hash: false,
             digest: "00".to_owned(),
             process: None,
         };

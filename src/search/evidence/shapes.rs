@@ -1,8 +1,8 @@
 //! Notices the states that are worth examining, because their `Hash` does something new.
 //!
-//! A shape is a few consecutive kinds of write. Each discriminant is a kind of its own, and so is a length of zero, so
-//! the first state with a variant or with an element in a collection usually has a new shape. It has none if other
-//! fields have already made the same writes in the same order.
+//! A shape is a few consecutive kinds of write. Each discriminant is a kind of its own, and so are the lengths 0 and 1,
+//! so the first state with a variant, or with a first or second element in a collection, usually has a new shape. It has
+//! none if other fields have already made the same writes in the same order.
 
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::Ordering::Relaxed;
@@ -70,10 +70,11 @@ impl Shapes {
 /// The kind that stands for the start and the end of a state.
 const EDGE: u8 = 1;
 const BYTES: u8 = 2;
-const ZERO_USIZE: u8 = 3;
+/// A `usize` has three kinds, from this one on: for 0, for 1, and for more.
+const FIRST_USIZE: u8 = 3;
 /// Integers of other types have a kind for each size, from this one on.
-const FIRST_INTEGER: u8 = 5;
-const FIRST_DISCRIMINANT: u8 = 10;
+const FIRST_INTEGER: u8 = 6;
+const FIRST_DISCRIMINANT: u8 = 11;
 
 /// A hasher that passes the flag of each shape to `visit`.
 struct ShapeHasher<'a, F> {
@@ -108,7 +109,7 @@ impl<F: FnMut(&AtomicBool)> Hasher for ShapeHasher<'_, F> {
 
     #[inline(always)]
     fn write_usize(&mut self, number: usize) {
-        self.push(ZERO_USIZE + u8::from(number != 0));
+        self.push(FIRST_USIZE + number.min(2) as u8);
     }
 
     #[inline(always)]

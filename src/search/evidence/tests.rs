@@ -72,6 +72,7 @@ hashed_as! {
     struct Sum(u32, u32); Sum: |it| (it.0 + it.1);
     struct Count(Vec<u8>); Count: |it| it.0.len();
     struct Last(Vec<u8>); Last: |it| it.0.last();
+    struct Tip(Vec<bool>); Tip: |it| (it.0.len(), it.0[it.0.len() - 1]);
     struct Present(Option<u8>); Present: |it| it.0.is_some();
     struct Byte(u32); Byte: |it| (it.0 as u8);
     struct Bytes([u32; 1]); Bytes: |it| it.0.map(|number| number as u8);
@@ -205,6 +206,7 @@ fn coarse_hashes_are_doubted() {
         "`Sum`": |_| Sum(0, 1);
         "`Count`": |n| Count(rare(n, 0));
         "`Last`": |_| Last(vec![0, 1]);
+        "`Tip`": |n| Tip(vec![true; 1 + usize::from(n == RARE)]);
         "`Present`": |n| Present((n == RARE).then_some(0));
         "`Byte`": Byte;
         "`Bytes`": |n| Bytes([n]);

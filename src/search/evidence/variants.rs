@@ -35,7 +35,9 @@ impl Run {
         if self.discriminants.len() < variants.len() {
             let locations = BTreeSet::from_iter(variants.iter().map(|name| name.location.as_str()));
             let locations = Vec::from_iter(locations.into_iter().take(3)).join(" or ");
-            return Err(format!("it writes no `isize` discriminant for {locations}"));
+            return Err(format!(
+                "it omits {locations}, or writes no discriminant for it as a plain enum does"
+            ));
         }
         Ok(variants)
     }

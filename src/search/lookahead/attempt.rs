@@ -7,6 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use super::turn::PredicatePanic;
 use super::{Expander, Lookahead, Speculation};
 use crate::bfs::{self, Explored, SearchContext};
+use crate::engine::Engine;
 use crate::frontier::Frontier;
 use crate::identifier::Restart;
 use crate::model::Description;
@@ -35,10 +36,11 @@ pub fn attempt(
     {
         return Attempt::Declined;
     }
-    let Some(expander) = model.lookahead() else {
+    let engine = Engine::new(model, setting.pool);
+    let Some(expander) = engine.lookahead() else {
         return Attempt::Declined;
     };
-    let search = || search(model, &expander, setting, speculation);
+    let search = || search(&engine, &expander, setting, speculation);
     let panic = match catch_unwind(AssertUnwindSafe(search)) {
         Ok(explored) => return Attempt::Finished(Box::new(explored)),
         Err(panic) if panic.is::<Restart>() => resume_unwind(panic),
@@ -64,11 +66,11 @@ pub fn attempt(
 
 /// Searches with the lookahead. Searches again, breadth first, if the first pass has found a violation whose path may not
 /// be the shortest, or if its deep states are too costly.
-fn search<'a>(
-    model: &'a Description<'a>,
-    expander: &'a Expander<'a>,
-    setting: &'a SearchContext<'a>,
-    speculation: &'a Speculation,
+fn search(
+    engine: &Engine<'_>,
+    expander: &Expander<'_>,
+    setting: &SearchContext<'_>,
+    speculation: &Speculation,
 ) -> Explored {
     let ends_early = |explored: &mut Explored, frontier: &mut dyn Frontier| {
         explored.ahead.needs_second_pass || (setting.ends_early)(explored, frontier)
@@ -77,7 +79,7 @@ fn search<'a>(
         ends_early: &ends_early,
         ..*setting
     };
-    let mut frontier = Lookahead::new(model, expander, setting, speculation);
+    let mut frontier = Lookahead::new(engine, expander, setting, speculation);
     let mut first = bfs::explore(&mut frontier, &first_setting, None);
     if !first.ahead.needs_second_pass || first.stop.is_some() {
         first.examples = frontier.examples();
@@ -91,7 +93,7 @@ fn search<'a>(
         Retry::CostlyDeepStates
     };
     retry.announce(setting.observer);
-    frontier = Lookahead::new(model, expander, setting, speculation);
+    frontier = Lookahead::new(engine, expander, setting, speculation);
     frontier.is_second_pass = true;
     let second = bfs::explore(&mut frontier, setting, None);
     if has_violation && second.complete && !frontier.has_counterexample() {

@@ -11,6 +11,7 @@
 //! violation takes a second pass, which the observer is told of.
 
 mod attempt;
+mod cursor;
 mod graph;
 mod leaves;
 mod nodes;
@@ -28,14 +29,14 @@ use std::sync::Mutex;
 use std::vec;
 
 use super::bfs::{Example, SearchContext};
+use super::engine::Engine;
 use super::fairness::Instance;
 use super::frontier::{Detail, Frontier, LookaheadResults, Steps};
 use super::limits::{Clock, Stop};
-use super::model::Description;
-use super::numbers::NONE;
 use super::pool::ThreadPool;
 use super::visited::Visited;
 pub use attempt::{Attempt, attempt};
+pub(crate) use cursor::Cursor;
 use graph::Graph;
 use leaves::{AnyState, Leaf, Leaves};
 use nodes::Nodes;
@@ -60,7 +61,7 @@ const TURN: usize = 4096;
 const BATCH: usize = 1024;
 
 struct Lookahead<'a> {
-    model: &'a Description<'a>,
+    engine: &'a Engine<'a>,
     expander: &'a Expander<'a>,
     setting: &'a SearchContext<'a>,
     speculation: &'a Speculation,
@@ -86,7 +87,7 @@ struct Lookahead<'a> {
 
 impl<'a> Lookahead<'a> {
     fn new(
-        model: &'a Description<'a>,
+        engine: &'a Engine<'a>,
         expander: &'a Expander<'a>,
         setting: &'a SearchContext<'a>,
         speculation: &'a Speculation,
@@ -94,7 +95,7 @@ impl<'a> Lookahead<'a> {
         let compiled = setting.compiled;
         let recorder = |_| Recorder::new(compiled.kinds);
         Lookahead {
-            model,
+            engine,
             expander,
             setting,
             speculation,
@@ -251,10 +252,8 @@ impl<'a> Lookahead<'a> {
         for recorder in &mut self.recorders {
             recorder.keeps_rows = false;
         }
-        let states = self.model.values(self.setting.pool, Detail::NewStates);
-        self.model.states.pause(true);
-        self.sweep = Some(Sweep::new(states, self.setting));
-        self.model.states.pause(false);
+        let states = self.engine.frontier(Detail::NewStates);
+        self.sweep = Some(self.engine.aside(|| Sweep::new(states, self.setting)));
     }
 
     /// Runs one turn without a graph. The states that the breadth-first search waits for are reported as expanded only
@@ -264,9 +263,7 @@ impl<'a> Lookahead<'a> {
         let mut steps = self.adopt(stop);
         let share = self.graph.len() / self.budget();
         if let (Some(sweep), None) = (&mut self.sweep, steps.stop) {
-            self.model.states.pause(true);
-            steps.stop = sweep.advance(share).err();
-            self.model.states.pause(false);
+            steps.stop = self.engine.aside(|| sweep.advance(share)).err();
         }
         if self.leaves.is_empty() && steps.stop.is_none() && !self.needs_second_pass() {
             steps.counts = self.layer.by_ref().map(|_| 0).collect();
@@ -278,22 +275,26 @@ impl<'a> Lookahead<'a> {
 impl Frontier for Lookahead<'_> {
     fn begin(&mut self) -> Steps {
         let recorder = &mut self.recorders[0];
-        let mut initial = self.expander.0.initial_leaves(self.open);
-        initial.retain(|leaf| recorder.push(leaf.fingerprint));
-        // The audit counts only the calls of expansions.
-        recorder.calls = 0;
-        recorder.look_up(&self.nodes);
-        for (mut leaf, node) in initial.into_iter().zip(recorder.new.drain(..)) {
-            if node != NONE {
+        let initial = self.expander.0.initial_leaves(self.open);
+        let table = self.nodes.with_room(initial.len(), &mut recorder.reserved);
+        let mut targets = Vec::new();
+        for mut leaf in initial {
+            let (node, is_new) = match table.find(leaf.fingerprint) {
+                Ok(node) => (node, false),
+                Err(vacancy) => vacancy.fill(&mut recorder.reserved),
+            };
+            targets.push(node);
+            if is_new {
+                recorder.found += 1;
                 leaf.node = node;
                 leaf.settles ^= self.setting.compiled.invariants;
                 self.leaves.shallow.insert(node, leaf);
             }
         }
+        drop(table);
         let mut steps = self.adopt(None);
-        let targets = &mut self.recorders[0].targets;
         steps.counts.push(targets.len() as u32);
-        for (place, target) in (0..).zip(targets.drain(..)) {
+        for (place, target) in (0..).zip(targets) {
             self.graph.follow(place, target, &mut steps, &mut self.new);
         }
         steps.is_beginning = true;

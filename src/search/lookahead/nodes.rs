@@ -6,11 +6,11 @@
 use std::hint::select_unpredictable;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use std::sync::{PoisonError, RwLock};
+use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 use std::thread;
 
 use super::pages::new_page;
-use crate::numbers::{NONE, prefetch};
+use crate::numbers::NONE;
 
 /// The number of slots in a bucket, which fills one cache line.
 const WAYS: usize = 8;
@@ -21,8 +21,8 @@ const SLOTS: usize = BUCKETS * WAYS;
 const DOUBLING_PAGES: usize = (16 << 20) / (SLOTS * size_of::<u64>());
 /// The maximum average number of fingerprints in a page. A full page would exceed it by 10 standard deviations.
 const MAX_LOAD: usize = SLOTS * 85 / 100;
-/// The number of node ids that a thread reserves at once.
-const RESERVED: u32 = 1 << 11;
+/// The minimum number of node ids that a thread reserves at once.
+const RESERVED: usize = 1 << 11;
 
 /// A concurrent set of state fingerprints. While the lookahead records a graph, it also maps them to node ids.
 ///
@@ -31,7 +31,7 @@ const RESERVED: u32 = 1 << 11;
 pub(super) struct Nodes(RwLock<Table>);
 
 #[derive(Default)]
-struct Table {
+pub(super) struct Table {
     pages: Vec<Page>,
     omits_ids: bool,
     /// The number of reserved ids.
@@ -47,36 +47,26 @@ struct Page {
     ids: Option<Box<[AtomicU32; SLOTS]>>,
 }
 
+/// The free slot at which the lookup of a fingerprint has ended.
+pub(super) struct Vacancy<'a> {
+    page: &'a Page,
+    slot: usize,
+    fingerprint: u64,
+}
+
 impl Nodes {
-    /// Inserts the fingerprints that are absent, and calls `found` with the index and the node id of each fingerprint,
-    /// and with whether it is new. New ids come from the thread's `reserved` range. A forgotten id is [`NONE`].
+    /// Locks the set for lookups and insertions, once the thread's `reserved` range has ids for `new` states.
     #[inline]
-    pub(super) fn insert_all(
+    pub(super) fn with_room(
         &self,
-        fingerprints: &[u64],
+        new: usize,
         reserved: &mut Range<u32>,
-        mut found: impl FnMut(usize, u32, bool),
-    ) {
-        let mut first = 0;
-        while first < fingerprints.len() {
-            if reserved.start == reserved.end {
-                let mut table = self.0.write().unwrap_or_else(PoisonError::into_inner);
-                *reserved = table.reserve();
-            }
-            let batch = first..fingerprints.len().min(first + reserved.len());
-            first = batch.end;
-            let table = self.0.read().unwrap_or_else(PoisonError::into_inner);
-            let page = |fingerprint| &table.pages[page_index(fingerprint, table.pages.len())];
-            let touch = |fingerprint: &u64| page(*fingerprint).touch(*fingerprint);
-            prefetch(fingerprints[batch.clone()].iter().map(touch));
-            for index in batch {
-                let fingerprint = fingerprints[index].max(1);
-                let node = page(fingerprint).get_or_insert(fingerprint, reserved.start);
-                let is_new = node == reserved.start;
-                reserved.start += u32::from(is_new);
-                found(index, node, is_new);
-            }
+    ) -> RwLockReadGuard<'_, Table> {
+        if reserved.len() < new.max(1) {
+            let mut table = self.0.write().unwrap_or_else(PoisonError::into_inner);
+            *reserved = table.reserve(new);
         }
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns an exclusive upper bound of the node ids.
@@ -125,20 +115,9 @@ impl Page {
         self.slots[self.first % WAYS..][..SLOTS].as_chunks().0
     }
 
-    /// Loads the cache lines that most probes for this fingerprint read.
-    #[inline]
-    fn touch(&self, fingerprint: u64) -> u32 {
-        let home = home(fingerprint);
-        let load = |bucket: usize| self.buckets()[bucket][0].load(Ordering::Relaxed) as u32;
-        let ids = self.ids.as_ref();
-        let id = ids.map_or(0, |ids| ids[home * WAYS].load(Ordering::Relaxed));
-        load(home) ^ load(next_bucket(home)) ^ id
-    }
-
-    /// Returns the node id of a nonzero fingerprint, after inserting it with the id `unused` if it is absent.
-    #[inline]
-    fn get_or_insert(&self, fingerprint: u64, unused: u32) -> u32 {
-        let mut bucket = home(fingerprint);
+    /// Returns the first slot, from the start of this bucket on, that is free or has the fingerprint, and whether it has.
+    #[inline(always)]
+    fn probe(&self, fingerprint: u64, mut bucket: usize) -> (usize, bool) {
         // Fingerprints are uniform, so no page is full.
         loop {
             let slots = &self.buckets()[bucket];
@@ -148,18 +127,11 @@ impl Page {
                 let other = slot.load(Ordering::Relaxed);
                 way = select_unpredictable((other == 0) | (other == fingerprint), index, way);
             }
-            let Some(slot) = slots.get(way) else {
-                bucket = next_bucket(bucket);
-                continue;
-            };
-            if slot.load(Ordering::Relaxed) == fingerprint {
-                return self.id(bucket * WAYS + way);
+            if let Some(slot) = slots.get(way) {
+                let is_present = slot.load(Ordering::Relaxed) == fingerprint;
+                return (bucket * WAYS + way, is_present);
             }
-            let order = Ordering::Relaxed;
-            if slot.compare_exchange(0, fingerprint, order, order).is_ok() {
-                self.set_id(bucket * WAYS + way, unused);
-                return unused;
-            }
+            bucket = next_bucket(bucket);
         }
     }
 
@@ -184,11 +156,85 @@ impl Page {
     }
 }
 
+impl Vacancy<'_> {
+    /// Inserts the fingerprint with the next `reserved` id, unless another thread has inserted it. Returns its node id,
+    /// and whether it is new.
+    #[inline]
+    pub(super) fn fill(self, reserved: &mut Range<u32>) -> (u32, bool) {
+        let mut slot = self.slot;
+        let order = Ordering::Relaxed;
+        while self.page.buckets()[slot / WAYS][slot % WAYS]
+            .compare_exchange(0, self.fingerprint, order, order)
+            .is_err()
+        {
+            let is_present;
+            (slot, is_present) = self.page.probe(self.fingerprint, slot / WAYS);
+            if is_present {
+                return (self.page.id(slot), false);
+            }
+        }
+        let node = reserved.next().expect("`with_room` has reserved an id");
+        self.page.set_id(slot, node);
+        (node, true)
+    }
+}
+
+/// Starts to load a slot into the CPU cache, without waiting for it where the processor allows that.
+#[inline(always)]
+fn prefetch<T>(value: &T) {
+    #[cfg(target_arch = "x86_64")]
+    #[expect(unsafe_code, reason = "the standard library has no safe prefetch")]
+    // SAFETY: Every x86-64 processor has SSE, and a prefetch changes no memory.
+    unsafe {
+        use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
+        _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(value).cast());
+    }
+    #[cfg(not(target_arch = "x86_64"))]
+    let _ = value;
+}
+
 impl Table {
+    #[inline(always)]
+    fn page(&self, fingerprint: u64) -> &Page {
+        &self.pages[page_index(fingerprint, self.pages.len())]
+    }
+
+    /// Starts to load the cache lines that most lookups of this fingerprint read.
+    #[inline(always)]
+    pub(super) fn prefetch(&self, fingerprint: u64) {
+        let page = self.page(fingerprint);
+        let home = home(fingerprint);
+        prefetch(&page.buckets()[home][0]);
+        prefetch(&page.buckets()[next_bucket(home)][0]);
+        if let Some(ids) = &page.ids {
+            prefetch(&ids[home * WAYS]);
+        }
+    }
+
+    /// Returns the node id of a fingerprint, which is [`NONE`] if it is forgotten, or else the place to insert it.
+    #[inline(always)]
+    pub(super) fn find(&self, fingerprint: u64) -> Result<u32, Vacancy<'_>> {
+        // Zero marks a free slot.
+        let fingerprint = fingerprint.max(1);
+        let page = self.page(fingerprint);
+        let (slot, is_present) = page.probe(fingerprint, home(fingerprint));
+        if is_present {
+            return Ok(page.id(slot));
+        }
+        Err(Vacancy {
+            page,
+            slot,
+            fingerprint,
+        })
+    }
+
+    /// Reserves ids for at least `new` states, and makes room for them.
     #[cold]
-    fn reserve(&mut self) -> Range<u32> {
+    fn reserve(&mut self, new: usize) -> Range<u32> {
         let first = self.end;
-        let end = first.checked_add(RESERVED);
+        // A thread gives up its ids once they are fewer than a batch's lookups, so it gets many more than that.
+        let count = u32::try_from(new + (8 * new).clamp(RESERVED, 32 * RESERVED)).ok();
+        let end = count.and_then(|count| first.checked_add(count));
         self.end = end.expect("a search in memory has fewer than 2^32 states");
         let min_pages = (self.end as usize).div_ceil(MAX_LOAD);
         if self.pages.len() < min_pages {
@@ -242,21 +288,28 @@ mod tests {
     use super::*;
     use crate::fingerprint::hash;
 
+    /// Returns the node id of each fingerprint, and the number of new ones.
+    fn insert_all(nodes: &Nodes, fingerprints: &[u64]) -> (Vec<u32>, usize) {
+        let mut reserved = 0..0;
+        let mut new = 0;
+        let insert = |fingerprint: &u64| {
+            let table = nodes.with_room(1, &mut reserved);
+            table.find(*fingerprint).unwrap_or_else(|vacancy| {
+                let (node, is_new) = vacancy.fill(&mut reserved);
+                new += usize::from(is_new);
+                node
+            })
+        };
+        (fingerprints.iter().map(insert).collect(), new)
+    }
+
     #[test]
     fn concurrent_insertions_agree_on_ids_while_the_table_grows() {
         // The fingerprints of a pair compete for one slot.
         let pairs = (0..2 * SLOTS).flat_map(|n| [hash(&n), hash(&n) ^ (1 << 32)]);
         let fingerprints = Vec::from_iter(pairs.chain([0]));
         let nodes = Nodes::default();
-        let insert = || {
-            let mut ids = Vec::new();
-            let mut new = 0;
-            nodes.insert_all(&fingerprints, &mut (0..0), |_, node, is_new| {
-                ids.push(node);
-                new += usize::from(is_new);
-            });
-            (ids, new)
-        };
+        let insert = || insert_all(&nodes, &fingerprints);
         let (first, second) = thread::scope(|scope| {
             let other = scope.spawn(insert);
             (insert(), other.join().unwrap())
@@ -272,11 +325,7 @@ mod tests {
         let mut nodes = Nodes::default();
         let count_new = |nodes: &Nodes, len: usize| {
             let fingerprints = Vec::from_iter((0..len).map(|n| hash(&n)));
-            let mut new = 0;
-            nodes.insert_all(&fingerprints, &mut (0..0), |_, _, is_new| {
-                new += usize::from(is_new);
-            });
-            new
+            insert_all(nodes, &fingerprints).1
         };
         assert_eq!(count_new(&nodes, SLOTS), SLOTS);
         nodes.forget_ids();

@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use super::nodes::Nodes;
 use super::pages::new_page;
 use super::row;
 use super::trail::Trail;
@@ -37,15 +36,11 @@ pub(super) struct Recorder {
     /// determinism.
     pub(super) expanded: usize,
     pub(super) calls: usize,
-    /// The expanded states of the current batch: node id, mask of decided properties, and end index in `targets`.
-    states: Vec<(u32, u64, usize)>,
+    /// The target of each transition of the current batch. It is [`NONE`] until its lookup, and then only for a state
+    /// outside the boundary, or once the ids are forgotten.
     pub(super) targets: Vec<u32>,
-    /// The batch's successors that missed the cache of recent successors, and their indices in `targets`.
-    fingerprints: Vec<u64>,
-    unknown: Vec<usize>,
-    /// The result of [`Recorder::end_batch`] for each of them: the node id of a new state, or else [`NONE`].
-    pub(super) new: Vec<u32>,
-    reserved: Range<u32>,
+    /// The node ids that this thread may assign.
+    pub(super) reserved: Range<u32>,
     recent: Recent,
 }
 
@@ -78,84 +73,51 @@ impl Recorder {
         }
     }
 
-    /// Adds a successor to the batch. Returns whether it may be new, and so awaits [`Recorder::look_up`].
+    /// Returns the node id of a state that this thread has recently looked up.
     #[inline(always)]
-    pub(super) fn push(&mut self, fingerprint: u64) -> bool {
-        self.calls += 1;
-        let recent = &mut self.recent.fingerprints[slot(fingerprint)];
-        let is_unknown = *recent != fingerprint || fingerprint == 0;
-        if is_unknown {
-            self.fingerprints.push(fingerprint);
-        }
-        if self.keeps_rows {
-            if is_unknown {
-                self.unknown.push(self.targets.len());
-            }
-            self.targets.push(self.recent.nodes[slot(fingerprint)]);
-        } else {
-            // No id is needed, so the cache can already catch a duplicate within this batch.
-            *recent = fingerprint;
-        }
-        is_unknown
+    pub(super) fn recent(&self, fingerprint: u64) -> Option<u32> {
+        let is_known = self.recent.fingerprints[slot(fingerprint)] == fingerprint;
+        (is_known && fingerprint != 0).then(|| self.recent.nodes[slot(fingerprint)])
     }
 
-    /// Adds a transition from `node` to itself to the batch.
-    #[inline]
-    pub(super) fn push_self_loop(&mut self, node: u32) {
-        self.calls += 1;
-        if self.keeps_rows {
-            self.targets.push(node);
-        }
+    #[inline(always)]
+    pub(super) fn remember(&mut self, fingerprint: u64, node: u32) {
+        self.recent.fingerprints[slot(fingerprint)] = fingerprint;
+        self.recent.nodes[slot(fingerprint)] = node;
     }
 
-    /// Ends the expansion of `node`: the fingerprints pushed since the last call become its successors.
+    /// Counts a new state and the properties that it decides. Keeps its path if it is the first example of one in `traced`.
     #[inline]
-    pub(super) fn end_state(&mut self, node: u32, settles: u64) {
-        self.expanded += 1;
-        self.calls += 1;
-        if self.keeps_rows {
-            self.states.push((node, settles, self.targets.len()));
-        }
-    }
-
-    /// Notes the properties that a new state decides, and keeps its path if it is the first example of one in `traced`.
-    #[inline]
-    pub(super) fn settle(&mut self, settles: u64, traced: u64, trail: &Trail) {
+    pub(super) fn add_state(&mut self, settles: u64, traced: u64, trail: &Trail) {
         let first = settles & traced & !self.settled;
         if first != 0 {
             self.examples.push((first, trail.clone()));
         }
         self.settled |= settles;
+        self.found += 1;
     }
 
-    /// Looks up or inserts the successors that may be new, and appends the results to `new`.
-    pub(super) fn look_up(&mut self, nodes: &Nodes) {
-        let fingerprints = &self.fingerprints;
-        nodes.insert_all(fingerprints, &mut self.reserved, |index, node, is_new| {
-            if self.keeps_rows {
-                self.recent.fingerprints[slot(fingerprints[index])] = fingerprints[index];
-                self.recent.nodes[slot(fingerprints[index])] = node;
-                self.targets[self.unknown[index]] = node;
-            }
-            self.found += usize::from(is_new);
-            self.new.push(if is_new { node } else { NONE });
-        });
-        self.fingerprints.clear();
-        self.unknown.clear();
-    }
-
-    /// Looks up the batch's successors, encodes the adjacency lists of its states, and clears it.
-    pub(super) fn end_batch(&mut self, nodes: &Nodes) {
-        self.look_up(nodes);
-        let mut start = 0;
-        for (node, settles, end) in self.states.drain(..) {
-            let before = self.bytes.len();
-            row::encode(&mut self.bytes, node, settles, &self.targets[start..end]);
-            let len = u32::try_from(self.bytes.len() - before);
-            self.rows
-                .push((node, len.expect("a row takes less than 4 GiB")));
-            start = end;
+    /// Encodes the row of an expanded node from this range of `targets`, of which `cut` are outside the boundary.
+    #[inline]
+    pub(super) fn add_row(&mut self, node: u32, settles: u64, targets: Range<usize>, cut: u32) {
+        self.cut += u64::from(cut);
+        if self.keeps_rows {
+            self.encode(node, settles, targets, cut > 0);
         }
-        self.targets.clear();
+    }
+
+    fn encode(&mut self, node: u32, settles: u64, targets: Range<usize>, is_cut: bool) {
+        let mut targets = &mut self.targets[targets];
+        if is_cut {
+            // The sort is stable, so the remaining transitions keep their order.
+            targets.sort_by_key(|target| *target == NONE);
+            let within = targets.partition_point(|target| *target != NONE);
+            targets = &mut targets[..within];
+        }
+        let before = self.bytes.len();
+        row::encode(&mut self.bytes, node, settles, targets);
+        let len = u32::try_from(self.bytes.len() - before);
+        self.rows
+            .push((node, len.expect("a row takes less than 4 GiB")));
     }
 }

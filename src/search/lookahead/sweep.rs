@@ -48,8 +48,8 @@ impl<'a> Sweep<'a> {
 
     /// Expands at least the first `count` states, unless a successor violates an invariant.
     pub(super) fn advance(&mut self, count: usize) -> Result<(), Stop> {
-        while !self.is_violated && self.expanded() < count.min(self.explored.states()) {
-            let first = self.expanded();
+        while !self.is_violated && self.explored.expanded() < count.min(self.explored.states()) {
+            let first = self.explored.expanded();
             if first == self.layer_end {
                 self.layer_end = self.explored.states();
                 let is_kept = self.states.is_worth_keeping(self.layer_end - first, MEMORY);
@@ -65,7 +65,7 @@ impl<'a> Sweep<'a> {
             if self.states.load(first as u32..end as u32, &tree).is_none() {
                 resume_unwind(Box::new(LOST_STEP));
             }
-            while self.expanded() < end {
+            while self.explored.expanded() < end {
                 let frontier = self.states.frontier();
                 let mut block = frontier.expand(&self.explored.visited, self.setting.clock);
                 if let Some(stop) = block.iter().find_map(|steps| steps.stop) {
@@ -75,11 +75,6 @@ impl<'a> Sweep<'a> {
             }
         }
         Ok(())
-    }
-
-    fn expanded(&self) -> usize {
-        // The initial states form a family without a parent.
-        self.explored.ancestry.families() as usize - 1
     }
 
     /// Adds the new successors to the spanning tree, and evaluates the invariants on them.

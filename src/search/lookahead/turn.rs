@@ -2,13 +2,13 @@
 //! threads is a *turn*.
 
 use std::any::Any;
-use std::cell::OnceCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+use super::cursor::{Cursor, WholeStates};
 use super::leaves::{AnyState, Leaf, Leaves};
-use super::nodes::Nodes;
+use super::nodes::{Nodes, Table};
 use super::recorder::Recorder;
 use super::trail::Trail;
 use super::watchdog::Watchdog;
@@ -17,17 +17,6 @@ use crate::defects::{Defect, has};
 use crate::frontier::StateSpace;
 use crate::limits::Clock;
 use crate::numbers::NONE;
-use crate::successor::Origin;
-
-/// The number of successors that are looked up together, so that their cache misses overlap. Large states come in
-/// smaller batches, which stay in the first-level cache with their heap memory.
-const fn batch<S>() -> usize {
-    match size_of::<S>() {
-        ..=48 => 24,
-        49..=128 => 12,
-        _ => 4,
-    }
-}
 
 /// The number of state expansions between two checks of the run's limits and of the shared expansion budget.
 const STRIDE: usize = 32;
@@ -36,8 +25,13 @@ const STRIDE: usize = 32;
 pub struct Expander<'a>(pub(super) Box<dyn Descend + 'a>);
 
 impl<'a> Expander<'a> {
-    pub(crate) fn new(space: impl StateSpace<State: 'static> + 'a) -> Self {
-        Expander(Box::new(space))
+    /// Creates the loop from a function that returns the calling thread's cursor.
+    pub(crate) fn new<C: Cursor>(cursor: impl Fn() -> C + Sync + 'a) -> Self {
+        Expander(Box::new(cursor))
+    }
+
+    pub(crate) fn of_states(space: impl StateSpace<State: 'static> + 'a) -> Self {
+        Self::new(move || WholeStates::new(space))
     }
 }
 
@@ -91,7 +85,7 @@ impl Turn<'_> {
     }
 }
 
-/// A [`StateSpace`] whose states are type-erased between turns.
+/// A source of [cursors](Cursor) whose states are type-erased between turns.
 pub(super) trait Descend: Sync {
     /// Returns the initial states, whose `settles` are still the values of the predicates in `open`.
     fn initial_leaves(&self, open: u64) -> Vec<Leaf<AnyState>>;
@@ -106,13 +100,14 @@ pub(super) trait Descend: Sync {
     ) -> Vec<Leaf<AnyState>>;
 }
 
-impl<M: StateSpace<State: 'static>> Descend for M {
+impl<C: Cursor, F: Fn() -> C + Sync> Descend for F {
     fn initial_leaves(&self, open: u64) -> Vec<Leaf<AnyState>> {
+        let mut cursor = self();
         let mut leaves = Vec::new();
-        for (index, state) in (0..).zip(self.initial()) {
+        for (index, (fingerprint, state)) in (0..).zip(cursor.initial()) {
             leaves.push(Leaf {
-                fingerprint: self.transient_fingerprint(&state, None),
-                settles: self.evaluate(&state, open),
+                fingerprint,
+                settles: cursor.evaluate(&state, open),
                 node: NONE,
                 depth: 0,
                 trail: Trail::default().then(index),
@@ -128,13 +123,17 @@ impl<M: StateSpace<State: 'static>> Descend for M {
         mut roots: Vec<Leaf<AnyState>>,
         recorder: &mut Recorder,
     ) -> Vec<Leaf<AnyState>> {
-        let mut stack: Vec<Leaf<M::State>> = Vec::new();
-        let mut successors = Vec::new();
-        let mut actions = Vec::new();
+        let mut batch = Batch {
+            cursor: self(),
+            parents: Vec::new(),
+            pending: Vec::new(),
+        };
+        let mut stack: Vec<Leaf<C::State>> = Vec::new();
         let mut credit = 0;
         loop {
             let first = recorder.expanded;
-            while successors.len() < batch::<M::State>() && recorder.expanded < first + STRIDE {
+            let mut table = turn.nodes.with_room(0, &mut recorder.reserved);
+            while batch.pending.len() < C::BATCH && recorder.expanded < first + STRIDE {
                 let mut next = roots.pop();
                 if next.is_none() {
                     if credit == 0 {
@@ -143,106 +142,164 @@ impl<M: StateSpace<State: 'static>> Descend for M {
                             break;
                         }
                     }
-                    if stack.is_empty() && successors.is_empty() {
+                    if stack.is_empty() && batch.pending.is_empty() {
                         next = turn.pop_leaf();
                     }
                     credit -= 1;
                 }
-                if let Some(leaf) = next {
-                    stack.push(leaf.typed());
-                }
-                // A state can be large, so it is expanded and dropped where it is.
-                let Some(leaf) = stack.last() else {
+                let Some(leaf) = next.map(Leaf::typed).or_else(|| stack.pop()) else {
                     break;
                 };
-                expand(*self, leaf, turn, recorder, &mut actions, &mut successors);
-                recorder.end_state(leaf.node, leaf.settles);
-                stack.truncate(stack.len() - 1);
+                batch.expand(leaf, &table, recorder);
             }
-            recorder.end_batch(turn.nodes);
-            // The first successor is expanded first, which was measured to be a little faster.
-            while let Some(node) = recorder.new.pop() {
-                let last = successors.len() - 1;
-                if node == NONE {
-                    successors.truncate(last);
-                    continue;
-                }
-                let leaf = &mut successors[last];
-                leaf.node = node;
-                leaf.settles = evaluate(*self, &leaf.state, turn);
-                recorder.settle(leaf.settles, turn.traced, &leaf.trail);
-                if let Some(leaf) = successors.pop() {
-                    stack.push(leaf);
-                }
+            if recorder.reserved.len() < batch.pending.len() {
+                drop(table);
+                table = turn
+                    .nodes
+                    .with_room(batch.pending.len(), &mut recorder.reserved);
             }
+            batch.look_up(&table, turn, recorder, &mut stack);
+            drop(table);
             let depth = stack.last().map_or(0, |leaf| leaf.depth);
             if recorder.expanded == first || !turn.may_continue(recorder, depth) {
                 break;
             }
         }
-        for leaf in stack {
-            roots.push(leaf.erased());
-        }
+        roots.extend(stack.into_iter().map(Leaf::erased));
         roots
     }
 }
 
-/// Computes a state's successors, records them, and appends those that may be new to `successors`.
-#[inline]
-fn expand<M: StateSpace>(
-    space: M,
-    parent: &Leaf<M::State>,
-    turn: &Turn<'_>,
-    recorder: &mut Recorder,
-    actions: &mut Vec<M::Action>,
-    successors: &mut Vec<Leaf<M::State>>,
-) {
-    let repeats = audit::repeats(recorder.calls, recorder.expanded);
-    let before = recorder.calls;
-    let copy = OnceCell::new();
-    recorder.cut += space.audited_steps(
-        &parent.state,
-        actions,
-        repeats,
-        #[inline(always)]
-        |kind, position, next| {
-            if has(Defect::SkippedSuccessor) && recorder.calls > before + 1 {
-                return;
-            }
-            recorder.tally[usize::from(kind)] += 1;
-            let index = (recorder.calls - before) as u32;
-            let origin = Origin {
-                parent: &parent.state,
-                copy: &copy,
-                position,
-            };
-            let fingerprint = space.transient_fingerprint(&next, Some(origin));
-            if fingerprint == parent.fingerprint {
-                space.compare_with_parent(&parent.state, &next);
-                recorder.push_self_loop(parent.node);
-            } else if recorder.push(fingerprint) {
-                let trail = if turn.traced == 0 {
-                    Trail::default()
+/// A few expanded states, whose successors wait for their lookup in the visited set.
+struct Batch<C: Cursor> {
+    cursor: C,
+    parents: Vec<Parent<C::State>>,
+    pending: Vec<Pending<C::Candidate>>,
+}
+
+struct Parent<S> {
+    leaf: Leaf<S>,
+    /// The ends of its entries in [`Batch::pending`] and in [`Recorder::targets`].
+    pending_end: usize,
+    targets_end: usize,
+}
+
+/// A transition to a state that this thread has not seen recently.
+struct Pending<C> {
+    candidate: C,
+    fingerprint: u64,
+    /// Its index among the transitions of its source.
+    index: u32,
+    kind: u16,
+}
+
+impl<C: Cursor> Batch<C> {
+    /// Records a state's transitions, and starts to fetch the buckets of the targets that may be new.
+    #[inline(always)]
+    fn expand(&mut self, leaf: Leaf<C::State>, table: &Table, recorder: &mut Recorder) {
+        let repeats = audit::repeats(recorder.calls, recorder.expanded);
+        let start = recorder.targets.len();
+        recorder.cut += self.cursor.expand(
+            &leaf.state,
+            leaf.fingerprint,
+            repeats,
+            #[inline(always)]
+            |kind, fingerprint, candidate| {
+                let index = (recorder.targets.len() - start) as u32;
+                if has(Defect::SkippedSuccessor) && index > 1 {
+                    return;
+                }
+                recorder.tally[usize::from(kind)] += 1;
+                let target = if fingerprint == leaf.fingerprint {
+                    Some(leaf.node)
                 } else {
-                    parent.trail.then(index)
+                    recorder.recent(fingerprint)
                 };
-                successors.push(Leaf {
-                    state: next,
-                    fingerprint,
-                    settles: 0,
-                    node: NONE,
-                    depth: parent.depth + 1,
-                    trail,
-                });
+                recorder.targets.push(target.unwrap_or(NONE));
+                if target.is_none() {
+                    table.prefetch(fingerprint);
+                    self.pending.push(Pending {
+                        candidate,
+                        fingerprint,
+                        index,
+                        kind,
+                    });
+                }
+            },
+        );
+        recorder.expanded += 1;
+        recorder.calls += 1 + recorder.targets.len() - start;
+        self.parents.push(Parent {
+            leaf,
+            pending_end: self.pending.len(),
+            targets_end: recorder.targets.len(),
+        });
+    }
+
+    /// Looks up the pending successors, pushes the new ones onto `stack`, and records the rows of their parents.
+    #[inline(always)]
+    fn look_up(
+        &mut self,
+        table: &Table,
+        turn: &Turn<'_>,
+        recorder: &mut Recorder,
+        stack: &mut Vec<Leaf<C::State>>,
+    ) {
+        let mut all = self.pending.drain(..);
+        let mut pending_start = 0;
+        let mut targets_start = 0;
+        for parent in &self.parents {
+            let source = &parent.leaf;
+            let mut cut = 0;
+            for pending in all.by_ref().take(parent.pending_end - pending_start) {
+                let node = match table.find(pending.fingerprint) {
+                    Ok(node) => node,
+                    Err(vacancy) => {
+                        let Some(state) = self.cursor.admit(&source.state, pending.candidate)
+                        else {
+                            recorder.tally[usize::from(pending.kind)] -= 1;
+                            cut += 1;
+                            continue;
+                        };
+                        // Another thread may have found the state since the lookup.
+                        let (node, is_new) = vacancy.fill(&mut recorder.reserved);
+                        if is_new {
+                            let settles = evaluate(&mut self.cursor, &state, turn);
+                            let trail = if turn.traced == 0 {
+                                Trail::default()
+                            } else {
+                                source.trail.then(pending.index - cut)
+                            };
+                            recorder.add_state(settles, turn.traced, &trail);
+                            stack.push(Leaf {
+                                state,
+                                fingerprint: pending.fingerprint,
+                                settles,
+                                node,
+                                depth: source.depth + 1,
+                                trail,
+                            });
+                        }
+                        node
+                    }
+                };
+                recorder.targets[targets_start + pending.index as usize] = node;
+                recorder.remember(pending.fingerprint, node);
             }
-        },
-    );
+            let targets = targets_start..parent.targets_end;
+            recorder.add_row(source.node, source.settles, targets, cut);
+            pending_start = parent.pending_end;
+            targets_start = parent.targets_end;
+        }
+        self.parents.clear();
+        recorder.targets.clear();
+    }
 }
 
 /// Returns the bit mask of the undecided properties that this state decides.
 #[inline]
-fn evaluate<M: StateSpace>(space: M, state: &M::State, turn: &Turn<'_>) -> u64 {
-    let bits = catch_unwind(AssertUnwindSafe(|| space.evaluate(state, turn.open)));
+fn evaluate<C: Cursor>(cursor: &mut C, state: &C::State, turn: &Turn<'_>) -> u64 {
+    let bits = catch_unwind(AssertUnwindSafe(|| cursor.evaluate(state, turn.open)));
     let bits = bits.unwrap_or_else(|panic| resume_unwind(Box::new(PredicatePanic(panic))));
     (bits ^ turn.invariants) & turn.open
 }

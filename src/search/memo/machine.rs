@@ -13,8 +13,6 @@ pub struct Move<'a> {
     pub kind: u16,
     /// The action's fairness label, from [`Machine::labels`].
     pub label: u32,
-    /// The action's sort key among the actions of a state. Actions of equal rank keep the order of their lists.
-    pub rank: u16,
     /// The index and the new value of each state component that the action changes.
     pub changes: &'a [(u8, NewValue)],
     /// The table lookup for follow-up actions, which are listed after all those from [`Machine::first`].
@@ -111,9 +109,8 @@ pub struct Machine {
     /// The bits of the invariants after whose violation the goal of an `eventually` may cease to hold. A reduced search
     /// then keeps covered states, because the covering state may be reachable only through the goal.
     pub(crate) ends_covering: u64,
-    is_ranked: bool,
     /// The encoded actions and action lists, in one arena for locality. A list is its length and its entries. An action
-    /// is its rank and kind, label, follow-up list, number of changes, and two words per change.
+    /// is its kind, label, follow-up list, number of changes, and two words per change.
     code: Vec<u32>,
     /// The offset in `code` of the empty action list. All lookups share it, so it stays in the CPU cache.
     empty_list: Option<u32>,
@@ -124,8 +121,6 @@ pub struct Machine {
 impl Machine {
     /// Stores a memoized action, and returns its id.
     pub fn add_move(&mut self, step: &Move<'_>) -> u32 {
-        self.is_ranked |= step.rank != 0;
-        let head = u32::from(step.rank) << 16 | u32::from(step.kind);
         let (later, count) = (step.later.unwrap_or(NONE), step.changes.len() as u32);
         let changes = step
             .changes
@@ -135,7 +130,11 @@ impl Machine {
                 NewValue::Answer(question) => [1 << 8 | u32::from(part), question],
                 NewValue::Then(question) => [2 << 8 | u32::from(part), question],
             });
-        self.append([head, step.label, later, count].into_iter().chain(changes))
+        self.append(
+            [step.kind.into(), step.label, later, count]
+                .into_iter()
+                .chain(changes),
+        )
     }
 
     /// Stores a list of enabled actions, and returns its id for use as a memoized result.
@@ -243,29 +242,7 @@ impl Machine {
                 listing.moves = moves.len();
             }
         }
-        if self.is_ranked && moves.len() > 1 {
-            self.sort(moves);
-        }
         Ok(())
-    }
-
-    /// Sorts action ids stably by rank. Short lists are sorted by counting smaller keys, which avoids branch
-    /// mispredictions.
-    #[inline]
-    fn sort(&self, moves: &mut [u32]) {
-        const FEW: usize = 16;
-        let rank = |step: &u32| self.code[*step as usize] >> 16;
-        if moves.len() > FEW {
-            return moves.sort_by_key(rank);
-        }
-        let (mut keys, mut steps) = ([i32::MAX; FEW], [0; FEW]);
-        for (at, step) in moves.iter().enumerate() {
-            (keys[at], steps[at]) = ((rank(step) as usize * FEW + at) as i32, *step);
-        }
-        for at in 0..moves.len() {
-            let place: u32 = keys.iter().map(|key| u32::from(*key < keys[at])).sum();
-            moves[place as usize] = steps[at];
-        }
     }
 
     #[inline(always)]

@@ -63,12 +63,6 @@ pub trait Decoder: Sync {
     /// differ from the previous row need to be replaced.
     fn decode<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any;
 
-    /// Decodes a state like [`Decoder::decode`], but may leave stale the components that the boundary check cannot
-    /// read.
-    fn decode_for_boundary<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any {
-        self.decode(row, scratch)
-    }
-
     /// Calls `visit` with the value that has the id `value` in the component `part`, if any. Ids count from zero per
     /// component.
     fn visit(&self, part: usize, value: u32, visit: &mut dyn FnMut(&dyn Contents));

@@ -51,7 +51,7 @@ impl Context<'_> {
     }
 
     fn is_within_boundary(self, row: &[u32], scratch: &mut dyn Any) -> bool {
-        let state = self.decoder.decode_for_boundary(row, scratch);
+        let state = self.decoder.decode(row, scratch);
         self.inspector.is_within_boundary(state)
     }
 

@@ -23,10 +23,9 @@ use crate::memo::{Learner, Machine};
 /// A function that resets a model's bounds to saved values.
 pub type Restore<M> = Box<dyn Fn(&mut M) + Send + Sync>;
 
-/// The predicates, boundary and action classifier with which a model's memoized form is built.
+/// The predicates and the action classifier with which a model's memoized form is built.
 pub struct Wanted<'a, M: Model> {
     pub conditions: &'a [Condition<M>],
-    pub boundary: Option<&'a Condition<M>>,
     pub classify: Classifier<'a, M::State, M::Action>,
 }
 
@@ -131,6 +130,7 @@ pub trait Declared {
         request: &Request<'_>,
     ) -> Option<Candidates<Action>>;
     fn lifts(&self, bound: &str) -> bool;
+    fn hash_doubt(&self) -> Option<&'static str>;
     fn is_optional(&self, kind: &str) -> bool;
     fn logged_counters(&self) -> &'static [&'static str];
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Diagram;
@@ -243,6 +243,10 @@ impl<M: Checkable> Declared for M {
 
     fn lifts(&self, bound: &str) -> bool {
         self.extension().lifts(bound)
+    }
+
+    fn hash_doubt(&self) -> Option<&'static str> {
+        self.extension().hash_doubt()
     }
 
     fn logged_counters(&self) -> &'static [&'static str] {

@@ -16,6 +16,7 @@ use super::{
     Action, Assumption, Bound, Breach, Checkable, Goal, Kind, Predicate, Property, PropertyInfo,
     State, Stated,
 };
+use crate::actors::{Configured, System};
 use crate::diagnostics::Diagnostics;
 use crate::fairness::Strength;
 use crate::identifier::Identifier;
@@ -30,7 +31,7 @@ const NOT_PLAIN: &str = "`Check::new` would lose this model's liveness propertie
 
 type StateFn<M, T> = Arc<dyn Fn(&M, &<M as Model>::State) -> T + Send + Sync>;
 type Selector<M> = Box<dyn Fn(&<M as Model>::Action) -> bool + Send + Sync>;
-/// Passes the number of each fairness group of an action to the last argument. The memoized forms of actors and
+/// Passes the number of each fairness group of an action to the last argument. The engine for actors and memoized
 /// processes have no source state.
 type Grouping<M, S = <M as Model>::State, A = <M as Model>::Action> =
     Box<dyn Fn(&M, Option<&S>, &A, &Identifier, &mut dyn FnMut(u64)) + Send + Sync>;
@@ -39,6 +40,10 @@ pub(super) type TransitionFn<M, S = <M as Model>::State> =
 type Representative<S> = fn(&S) -> S;
 type Documentation<M> = fn(&M) -> Vec<Stated<M>>;
 type Memoizer<M> = Box<dyn for<'a> Fn(&'a M, Wanted<'a, M>) -> Option<Tabling<'a>> + Send + Sync>;
+/// Returns the access to an actor system for each of a number of threads.
+type ActorEngine<M> = Box<
+    dyn for<'a> Fn(Arc<dyn Configured<M> + 'a>, usize) -> Vec<Box<dyn System + 'a>> + Send + Sync,
+>;
 type Illustrator<M> = fn(&M, &[<M as Model>::State], &[<M as Model>::Action]) -> Diagram;
 pub(crate) type Explainer<M> =
     Arc<dyn Fn(&M, &[<M as Model>::State], &[<M as Model>::Action]) -> String + Send + Sync>;
@@ -50,8 +55,8 @@ pub enum Condition<M: Model> {
     Own(Predicate<M>),
     /// A predicate added through `Check`.
     Added(StateFn<M, bool>),
-    /// A predicate added through `Check`, with a bit mask of the state components that it reads. The model's memoizer
-    /// defines the bits.
+    /// A predicate added through `Check`, with a bit mask of the state components that it reads. The engine for
+    /// actors defines the bits.
     Partial(StateFn<M, bool>, u8),
 }
 
@@ -178,10 +183,13 @@ pub struct Definition<M: Model> {
     pub label: Option<StateFn<M, String>>,
     pub representative: Option<Representative<M::State>>,
     pub parameters: Vec<Parameter<M>>,
+    /// The number of steps within which safety properties must hold, if it is bounded.
+    pub depth: Option<u64>,
     /// A boundary predicate that overrides [`Model::within_boundary`].
     pub boundary: Option<Condition<M>>,
     /// A constructor of the model's memoized form that overrides [`ModelExtension::tabling`](super::ModelExtension::tabling).
     pub memoizer: Option<Memoizer<M>>,
+    pub actors: Option<ActorEngine<M>>,
     /// A sequence diagram function that overrides [`Checkable::lanes`] and [`Checkable::marks`].
     pub diagram: Option<Illustrator<M>>,
     pub line_actions: Option<LineActions<M>>,
@@ -272,8 +280,10 @@ impl<M: Model + 'static> Definition<M> {
             label: None,
             representative: None,
             parameters: Vec::new(),
+            depth: None,
             boundary: None,
             memoizer: None,
+            actors: None,
             diagram: None,
             line_actions: None,
             line_constraints: Vec::new(),
@@ -325,8 +335,8 @@ impl<M: Model + 'static> Definition<M> {
         schema.prover = self.prover.as_ref().map(|prover| prover(model));
         schema.has_selectors =
             !(self.weak.is_empty() && self.strong.is_empty() && self.groups.is_empty());
-        let is_actor_model = std::any::type_name::<M>().starts_with("stateright::actor::");
-        schema.could_memoize = is_actor_model && self.memoizer.is_none();
+        schema.is_actor_model = std::any::type_name::<M>().starts_with("stateright::actor::");
+        schema.has_actor_engine = self.actors.is_some();
         let stated = self.documentation.map(|stated| stated(model));
         let docs = stated.map(|stated| stated.iter().filter_map(Stated::doc).collect());
         schema.extend(&self.properties, docs, self.last_own);

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use super::action_numbers::ActionNumbers;
 use super::kinds::Kinds;
@@ -10,12 +10,14 @@ use super::schema::{MAX_PREDICATES, Schema};
 use super::{
     Checkable, Deepening, DynModel, DynSearch, FairKinds, Kind, PropertyInfo, Settings, Typed,
 };
-use crate::assurance::Comparison;
+use crate::actors::Actors;
+use crate::assurance::{Comparison, HashTrust};
 use crate::disk::{Reloading, Replayed};
 use crate::fairness::Strength;
 use crate::fingerprint::Hashing;
 use crate::frontier::Detail;
-use crate::identifier::{Identifier, Quota};
+use crate::identifier::{self, Identifier, Quota, SMALL_SPACE};
+use crate::limits::Notice;
 use crate::liveness::Liveness;
 use crate::lookahead::Expander;
 use crate::memo::Memoized;
@@ -31,6 +33,10 @@ pub const COMPUTABLE: &str = "every step can be computed";
 /// The reason why a model with both symmetry reduction and liveness properties is rejected.
 pub const SYMMETRY_WITH_LIVENESS: &str = "symmetry cannot be used with liveness properties: a cycle \
     of representatives does not show whether one node is starved or all take turns. Check these properties without it";
+
+/// The least that a whole state of an actor system counts against the budget for kept states. Its row is charged as
+/// much, because comparing more rows would only slow down the search.
+const ACTOR_STATE_BYTES: usize = 640;
 
 /// How the engine guards against panics and nondeterminism in a model. Each mode is slower than the one before.
 #[derive(Clone, Copy, Default, PartialEq, PartialOrd)]
@@ -61,6 +67,10 @@ pub struct Options {
     pub beyond: BoundaryPolicy,
     pub hashing: Hashing,
     pub is_exact: bool,
+    /// Whether `Hash` is declared to be the identity of a state. `is_exact` overrides it.
+    pub trusts_hash: bool,
+    /// Whether the model is a built-in one, whose `Hash` needs no test.
+    pub is_built_in: bool,
     /// The bytes that the search may use, if they are limited. It keeps fewer states for comparison if they are few.
     pub memory: Option<usize>,
     /// Whether a checkpoint or another process relies on the fingerprints.
@@ -76,6 +86,37 @@ pub struct Options {
     pub is_breadth_first: bool,
     /// Whether no bound waives a requirement.
     pub is_strict: bool,
+}
+
+impl Options {
+    /// Returns whether states with equal hashes count as one. Logs and drawings never merge them.
+    fn merges_by_hash(&self) -> bool {
+        self.trusts_hash && self.is_search && !self.is_exact
+    }
+
+    /// Returns the quotas for whole states and for rows of interned parts.
+    fn quotas(&self, schema: &Schema) -> (Quota, Quota) {
+        let budget = identifier::budget(self.memory);
+        let few = Quota::Values(SMALL_SPACE);
+        if self.is_exact {
+            (Quota::All, Quota::All)
+        } else if schema.simulator.is_some() {
+            // Only data types and nodes have a simulator, and no user's `Hash` takes part in their states.
+            (few, few)
+        } else if self.merges_by_hash() {
+            (Quota::Nothing, few)
+        } else if self.is_built_in || !self.is_search {
+            // Outside a search, the table holds erased states, whose `Hash` writes only a cached number.
+            (Quota::Untested(budget), few)
+        } else if schema.has_actor_engine {
+            (
+                Quota::Bytes(budget),
+                Quota::Values(budget / ACTOR_STATE_BYTES),
+            )
+        } else {
+            (Quota::Bytes(budget), few)
+        }
+    }
 }
 
 /// How a search treats the transitions that leave the model's boundary.
@@ -111,9 +152,13 @@ pub struct Description<'a> {
     pub kinds: Kinds,
     pub notes: SharedNotes,
     pub states: Identifier,
-    /// The collision check for a memoized search's fingerprints. It is separate from `states`, so that each has its own
+    /// The collision check for rows of interned parts. It is separate from `states`, so that each has its own
     /// quota of `==` comparisons.
-    pub(super) rows: Identifier,
+    pub(crate) rows: Identifier,
+    /// Records a collision between two interned parts of an actor system.
+    pub(super) parts: Identifier,
+    /// Whether the engine for actors has [given up](crate::actors::Configured::tie).
+    pub(super) has_tied_actions: AtomicBool,
     /// The table that assigns unique ids to the keys of fairness constraints.
     pub(super) keys: Identifier,
     pub(super) action_numbers: ActionNumbers,
@@ -173,17 +218,7 @@ impl<'a> Description<'a> {
         skipped_goals.retain(|property| options.keeps_fairness && property.kind.is_liveness());
         let kinds = Kinds::new(&*model, &[&properties[..], &skipped_goals].concat());
         let compiled = CompiledProperties::new(expectations, usize::from(kinds.pseudo()) + 1);
-        let rows = if options.is_exact {
-            Quota::All
-        } else {
-            Quota::SmallSpace
-        };
-        // Only data types and nodes have a simulator, and no user's `Hash` takes part in their states.
-        let states = if options.is_exact || schema.simulator.is_some() {
-            rows
-        } else {
-            Quota::within(options.memory)
-        };
+        let (states, rows) = options.quotas(schema);
         Description {
             has_liveness: compiled.has_liveness() || !skipped_goals.is_empty(),
             skipped_goals,
@@ -198,6 +233,8 @@ impl<'a> Description<'a> {
             kinds,
             states: Identifier::new(options.hashing, states, options.is_shared),
             rows: Identifier::new(options.hashing, rows, options.is_shared),
+            parts: Identifier::new(options.hashing, Quota::All, options.is_shared),
+            has_tied_actions: AtomicBool::new(false),
             keys: Identifier::new(Hashing::default(), Quota::All, options.is_shared),
             action_numbers: ActionNumbers::new(),
             calls: AtomicUsize::new(0),
@@ -252,6 +289,25 @@ impl<'a> Description<'a> {
         }
     }
 
+    /// Returns the role of the model's `Hash` in the states that this description has identified.
+    pub fn hash_trust(&self) -> Option<HashTrust> {
+        if self.rows.is_sampling() && !self.states.has_users_states() {
+            return Some(HashTrust::Unneeded);
+        }
+        self.states.trust()
+    }
+
+    /// Returns what the search has noticed so far about a coarse `Hash`. A collision says more than a failed test.
+    pub fn hash_notice(&self) -> Option<Notice> {
+        let collision = self.states.collision().or(self.parts.collision());
+        let collision = collision.map(|both| Notice::Collision(both.to_owned()));
+        collision.or_else(|| {
+            let found = self.states.doubt()?;
+            let known = self.model.declared().and_then(|model| model.hash_doubt());
+            Some(Notice::Distrusted(known.unwrap_or(found).to_owned()))
+        })
+    }
+
     /// Returns the model's properties, bounds and other metadata.
     pub fn schema(&self) -> &Schema {
         self.model.schema()
@@ -302,8 +358,22 @@ impl<'a> Description<'a> {
         (!self.has_pseudo_states()).then(|| self.search().memoized(self, pool, detail))?
     }
 
+    /// Returns whether a search of this description runs on the rows of an actor system.
+    pub fn uses_actor_engine(&self) -> bool {
+        // That engine interns by `==`, so it cannot merge by hash. Nor does it find the step in which a model fails.
+        self.schema().has_actor_engine
+            && !self.options.merges_by_hash()
+            && self.guard.is_none()
+            && !self.has_tied_actions.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn actors(&self, pool: ThreadPool) -> Option<Actors<'_>> {
+        let systems = || self.search().actors(self, pool.threads());
+        Some(Actors::new(self, self.uses_actor_engine().then(systems)??))
+    }
+
     /// Returns the unmemoized search frontier, which stores whole states.
-    pub fn values(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
+    pub(crate) fn values(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
         if self.has_pseudo_states() {
             return self.erased_values(pool, detail);
         }
@@ -319,25 +389,19 @@ impl<'a> Description<'a> {
     }
 
     pub(super) fn erased_lookahead(&self) -> Expander<'_> {
-        Expander::new(self)
+        Expander::of_states(self)
     }
 
     /// Returns the depth-first loop for a search in memory, if that is faster than [`Description::values`].
-    pub fn lookahead(&self) -> Option<Expander<'_>> {
-        if self.has_pseudo_states() || self.options.hashing.is_wide {
-            return None;
-        }
-        self.search().lookahead(self)
+    pub(crate) fn lookahead(&self) -> Option<Expander<'_>> {
+        (!self.has_pseudo_states()).then(|| self.search().lookahead(self))?
     }
 
-    /// Returns the calculator of the model's signature, which fingerprints states as the memoized search does if
-    /// `is_memoized`.
-    pub fn signer(&self, is_memoized: bool) -> Box<dyn Signer + '_> {
-        let (compiled, is_exact) = (&self.compiled, self.options.is_exact);
-        match is_memoized.then(|| self.memoized(ThreadPool::ALONE, Detail::NewStates)) {
-            Some(Some(rows)) => Box::new(Sampler::new(rows, compiled, is_exact)),
-            _ => Box::new(Sampler::new(self, compiled, is_exact)),
-        }
+    /// Returns the calculator of the model's signature, which fingerprints states as the memoized search does.
+    pub fn memoized_signer(&self) -> Option<Box<dyn Signer + '_>> {
+        let rows = self.memoized(ThreadPool::ALONE, Detail::NewStates)?;
+        let sampler = Sampler::new(rows, &self.compiled, self.options.is_exact);
+        Some(Box::new(sampler))
     }
 
     fn has_pseudo_states(&self) -> bool {

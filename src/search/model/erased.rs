@@ -12,6 +12,7 @@ use super::declared::{Declared, Diagram};
 use super::logged::{Candidates, LogLine};
 use super::schema::Schema;
 use super::{Breach, Description, Settings};
+use crate::actors::System;
 use crate::disk::Reloading;
 use crate::fairness::Instance;
 use crate::fingerprint::{Fingerprint, hash};
@@ -104,13 +105,15 @@ pub trait DynSearch: Send + Sync {
     ) -> bool;
     /// Returns the state's representative, if symmetry reduction is on.
     fn representative(&self, of: &Description<'_>, state: &dyn AnyValue) -> Option<State>;
-    /// Returns the fingerprint of a state or its representative. `hash` is the state's cached hash, if it has one.
+    /// Returns the fingerprint of a state or its representative. `hash` is the state's cached hash.
     fn fingerprint(
         &self,
         of: &Description<'_>,
-        state: &dyn AnyValue,
-        hash: Option<u64>,
+        state: &Arc<dyn AnyValue + Send + Sync>,
+        hash: u64,
     ) -> Fingerprint;
+    /// Lets the test of `Hash` see a new state.
+    fn observe(&self, of: &Description<'_>, state: &dyn AnyValue);
     /// Detects whether a successor collides with its parent, whose fingerprint it has.
     fn compare_with_parent(
         &self,
@@ -136,7 +139,14 @@ pub trait DynSearch: Send + Sync {
         detail: Detail,
     ) -> Option<Memoized<'a>>;
 
-    /// Returns the loop of the depth-first lookahead, or `None` if the model uses symmetry reduction or has small states.
+    /// Returns each thread's access to the model as an actor system, if the check has that.
+    fn actors<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        threads: usize,
+    ) -> Option<Vec<Box<dyn System + 'a>>>;
+
+    /// Returns the loop of the depth-first lookahead, or `None` if the model has small states.
     fn lookahead<'a>(&'a self, of: &'a Description<'a>) -> Option<Expander<'a>>;
 }
 

@@ -35,6 +35,11 @@ pub trait ModelExtension<M: Checkable> {
         false
     }
 
+    /// Returns why the states' `Hash` must fail its test, if the cause is not in the user's code.
+    fn hash_doubt(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Returns a function that restores the model's current bounds and symmetry setting. With `None`, the checker
     /// resets each changed bound by name.
     fn snapshot_bounds(&self) -> Option<Restore<M>> {

@@ -46,7 +46,7 @@ impl Kinds {
     /// Returns the index of the pseudo-kind for stuttering steps and undeclared actions. It comes last, and reports
     /// omit it.
     #[inline]
-    pub(super) fn pseudo(&self) -> u16 {
+    pub(crate) fn pseudo(&self) -> u16 {
         (self.declared.len() + self.named.len()) as u16
     }
 

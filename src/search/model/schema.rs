@@ -18,11 +18,15 @@ use crate::simulator::Simulator;
 /// The maximum number of predicates in one check, because their values in a state are the bits of one `u64`.
 pub(super) const MAX_PREDICATES: u32 = u64::BITS;
 
+/// The name of the bound on the steps from an initial state, which every model has unless it uses the name itself.
+pub const DEPTH: &str = "depth";
+
 /// A model's name, property metadata and bounds, independent of its state and action types.
 #[derive(Default)]
 pub struct Schema {
-    /// Whether the model is an `ActorModel` that `Check::actors` would memoize, but was not created with it.
-    pub could_memoize: bool,
+    /// Whether the model is an `ActorModel`. Generic code can check one without the engine for actors.
+    pub is_actor_model: bool,
+    pub has_actor_engine: bool,
     pub name: String,
     /// The reason why the model is invalid, if it is.
     pub mistake: Option<String>,
@@ -45,6 +49,8 @@ pub struct Schema {
     /// Liveness properties that the model is known to have, but that [`Model`](stateright::Model) does not expose.
     pub omitted: Vec<PropertyInfo>,
     pub bounds: Bounds,
+    /// The number of steps within which safety properties must hold, if it is bounded. It is also in `bounds`.
+    pub depth: Option<usize>,
     /// Whether the check declares fairness through closures, such as those of `Check::weakly_fair`.
     pub has_selectors: bool,
     /// Whether the model was passed as a `Checkable`. Every action kind must then occur, and logs use its declared
@@ -67,6 +73,18 @@ impl Schema {
 
     pub(super) fn add_bound(&mut self, name: &str, value: Option<u64>) {
         self.bounds.insert(name.to_owned(), value.into());
+    }
+
+    /// Adds the bound [`DEPTH`], and records an error if the model has one of that name.
+    pub(super) fn add_depth(&mut self, steps: u64) {
+        if self.bounds.contains_key(DEPTH) {
+            self.mistake = Some(format!(
+                "`Check::depth` sets the bound `{DEPTH}`, but the model has a parameter of that name; rename it"
+            ));
+            return;
+        }
+        self.add_bound(DEPTH, Some(steps));
+        self.depth = Some(steps.try_into().unwrap_or(usize::MAX));
     }
 
     /// Adds a property of a `Checkable` model, and records an error if its fairness names an unknown action kind.

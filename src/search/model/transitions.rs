@@ -321,11 +321,17 @@ impl StateSpace for &Description<'_> {
     }
 
     fn fingerprint(self, state: &State) -> Fingerprint {
-        match self.identifiable(state) {
-            Some(value) => self
-                .search()
-                .fingerprint(self, value, Some(state.cached_hash())),
-            None => self.options.hashing.fingerprint(state),
+        match state {
+            State::Within(value, hash) if self.identifiable(state).is_some() => {
+                self.search().fingerprint(self, value, *hash)
+            }
+            _ => self.options.hashing.fingerprint(state),
+        }
+    }
+
+    fn observe(self, state: &State) {
+        if let Some(value) = state.value() {
+            self.search().observe(self, value);
         }
     }
 

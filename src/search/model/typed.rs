@@ -1,9 +1,11 @@
 //! The code that is monomorphized for each model: its interface to the search loop, and the erasure of its types.
 
 use std::any::Any;
+use std::fmt::Debug;
 use std::mem::{discriminant, needs_drop};
 use std::panic::resume_unwind;
 use std::rc::Rc;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use stateright::Model;
@@ -13,22 +15,24 @@ use super::definition::TransitionFn;
 use super::erased::AnyValue;
 use super::kinds::variant_index;
 use super::logged::{self, CONSTRUCTED, Candidates, LogLine};
-use super::schema::Schema;
+use super::schema::{DEPTH, Schema};
 use super::{
     Action, Breach, Checkable, Condition, Definition, Description, DynModel, DynSearch, Mode,
-    NO_DEADLOCK, NO_SYMMETRY, Restore, SYMMETRY_WITH_LIVENESS, Searchable, Settings, State,
-    Tabling, Wanted, is_within,
+    NO_DEADLOCK, NO_SYMMETRY, Options, Restore, SYMMETRY_WITH_LIVENESS, Searchable, Settings,
+    State, Tabling, Wanted, is_within,
 };
+use crate::actors::{Configured, System};
 use crate::audit;
 use crate::disk::{Reloading, Replayed};
 use crate::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
 use crate::fingerprint::{Fingerprint, Hashing};
 use crate::frontier::{Detail, Listed, StateSpace};
+use crate::held::Held;
+use crate::identifier::{Restart, SHARED};
 use crate::invalid::{in_model, refuse};
 use crate::lookahead::Expander;
 use crate::memo::{Inspector, Memoized};
 use crate::pool::ThreadPool;
-use crate::successor::{LARGE, Origin, Successor};
 use crate::values::SMALL;
 
 /// A concretely typed model with its properties and settings. It implements [`DynModel`] and [`DynSearch`].
@@ -44,6 +48,8 @@ pub struct Typed<'a, M: Model> {
     /// The earlier values of the bounds that `configure` changed.
     undo: Vec<(String, u64)>,
     restore: Option<Restore<M>>,
+    /// The value of the bound [`DEPTH`], which `configure` can change.
+    depth: Option<u64>,
     /// Whether `configure` ever called [`Checkable::use_symmetry`], which has no inverse.
     was_reduced: bool,
     code: SearchCode<M>,
@@ -81,7 +87,7 @@ impl<M: Searchable> SearchCode<M> {
     pub fn typed() -> Self {
         let frontiers = Frontiers {
             values: |space, pool, detail| Box::new(Replayed::new(space, pool, detail)),
-            lookahead: |space| Expander::new(space),
+            lookahead: |space| Expander::of_states(space),
         };
         SearchCode {
             frontiers: Some(frontiers),
@@ -147,6 +153,7 @@ impl<'a, M: Searchable> Typed<'a, M> {
         let setup = definition.setup.as_ref();
         let mut typed = Typed {
             restore: setup.and_then(|setup| (setup.snapshot_bounds)(model.get())),
+            depth: definition.depth,
             model,
             definition,
             schema: Schema::default(),
@@ -175,6 +182,9 @@ impl<'a, M: Searchable> Typed<'a, M> {
         for parameter in &self.definition.parameters {
             let value = self.model.get_mut().map(&parameter.get);
             self.schema.add_bound(parameter.name, value);
+        }
+        if let Some(depth) = self.depth {
+            self.schema.add_depth(depth);
         }
     }
 
@@ -284,10 +294,16 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
             let _ = self.definition.set_bound(model, &name, earlier);
         }
         self.restore.iter().for_each(|restore| restore(model));
+        self.depth = self.definition.depth;
         self.resolve(settings);
 
         let (model, mut result) = (self.model.get_mut().expect(OWNED), Ok(()));
+        let has_own_depth = self.schema.bounds.contains_key(DEPTH) && self.schema.depth.is_none();
         for (name, to) in &settings.bounds {
+            if name == DEPTH && !has_own_depth {
+                self.depth = Some(*to);
+                continue;
+            }
             result = result.and(self.definition.set_bound(model, name, *to));
             let earlier = self.schema.bounds.get(name).and_then(|n| n.as_u64());
             self.undo.extend(earlier.map(|n| (name.clone(), n)));
@@ -305,8 +321,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
     }
 
     fn memoizable_predicates(&self) -> u64 {
-        // Only `Check::actors` sets a diagram.
-        if !self.schema.could_memoize && self.definition.diagram.is_none() {
+        if !self.schema.is_actor_model {
             return 0;
         }
         let conditions = (0..u64::BITS).zip(&self.conditions);
@@ -440,7 +455,7 @@ impl<M: Searchable> DynSearch for Typed<'_, M> {
         position: u32,
     ) -> Option<Instance> {
         self.space(of)
-            .classify(state.get(), Some((action.get(), position)))
+            .kind_and_instance(Some(state.get()), action.get(), Some(position))
             .1
     }
 
@@ -465,18 +480,29 @@ impl<M: Searchable> DynSearch for Typed<'_, M> {
     fn fingerprint(
         &self,
         of: &Description<'_>,
-        state: &dyn AnyValue,
-        hash: Option<u64>,
+        state: &Arc<dyn AnyValue + Send + Sync>,
+        hash: u64,
     ) -> Fingerprint {
-        let state = state.get();
-        let representative = self.space(of).searched_representative(state);
-        let hashing = of.options.hashing;
-        let state = representative.as_ref().unwrap_or(state);
-        let fingerprint = match (&representative, hash) {
-            (None, Some(low)) if hashing == Hashing::default() => Fingerprint { low, high: 0 },
-            _ => hashing.shared_fingerprint(state),
+        let space = self.space(of);
+        let value = (&**state as &dyn AnyValue).get::<M::State>();
+        if let Some(representative) = space.searched_representative(value) {
+            return space.identify_representative(representative);
+        }
+        let fingerprint = if of.options.hashing == Hashing::default() {
+            Fingerprint { low: hash, high: 0 }
+        } else {
+            of.options.hashing.shared_fingerprint(value)
         };
-        of.states.identify_hashed(fingerprint, &state)
+        if !of.states.compares(fingerprint) {
+            return fingerprint;
+        }
+        let shared = Arc::<dyn Any + Send + Sync>::downcast::<M::State>(Arc::clone(state) as _);
+        let shared = shared.expect("the value has just been read as this type");
+        of.states.identify_hashed(fingerprint, &shared)
+    }
+
+    fn observe(&self, of: &Description<'_>, state: &dyn AnyValue) {
+        of.states.observe(state.get::<M::State>());
     }
 
     fn compare_with_parent(
@@ -485,8 +511,7 @@ impl<M: Searchable> DynSearch for Typed<'_, M> {
         parent: &dyn AnyValue,
         successor: &dyn AnyValue,
     ) {
-        self.space(of)
-            .compare_with_parent(parent.get(), successor.get());
+        self.space(of).compare_states(parent.get(), successor.get());
     }
 
     fn line_successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<(State, bool)> {
@@ -527,12 +552,21 @@ impl<M: Searchable> DynSearch for Typed<'_, M> {
         ))
     }
 
+    fn actors<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        threads: usize,
+    ) -> Option<Vec<Box<dyn System + 'a>>> {
+        let systems = self.definition.actors.as_ref()?;
+        Some(systems(Arc::new(self.space(of)), threads))
+    }
+
     fn lookahead<'a>(&'a self, of: &'a Description<'a>) -> Option<Expander<'a>> {
         // A layer of small values is compact already.
         if const { !needs_drop::<M::State>() && size_of::<M::State>() <= SMALL } {
             return None;
         }
-        (!of.is_symmetric()).then(|| match &self.code.frontiers {
+        Some(match &self.code.frontiers {
             Some(frontiers) => (frontiers.lookahead)(self.space(of)),
             None => of.erased_lookahead(),
         })
@@ -560,7 +594,6 @@ impl<'a, M: Searchable> Space<'a, M> {
         let (typed, of) = (self.typed, self.of);
         let wanted = Wanted {
             conditions: &typed.conditions,
-            boundary: typed.definition.boundary.as_ref(),
             classify: Box::new(move |state, action| self.kind_and_instance(state, action, None)),
         };
         let mut tabling = match (&typed.definition.memoizer, &typed.definition.hooks) {
@@ -731,22 +764,62 @@ impl<'a, M: Searchable> Space<'a, M> {
         }
         representative
     }
+
+    #[inline(never)]
+    fn identify_representative(self, representative: M::State) -> Fingerprint {
+        let hash = self.of.options.hashing.shared_fingerprint(&representative);
+        self.identify(hash, &self.hold(representative))
+    }
+
+    #[cold]
+    fn transient_representative(self, representative: M::State) -> u64 {
+        let hash = self.of.options.hashing.transient(&representative);
+        self.identify(hash, &self.hold(representative)).low
+    }
+
+    #[inline(always)]
+    fn hold(self, state: M::State) -> Held<M::State> {
+        Held::new(state, &self.of.states)
+    }
+
+    /// Returns the fingerprint of a state with this raw hash.
+    #[inline(always)]
+    fn identify(self, hash: Fingerprint, state: &Held<M::State>) -> Fingerprint {
+        match state {
+            Held::Owned(state) => self.of.states.identify_hashed(hash, &state),
+            Held::Shared(state) => self.of.states.identify_hashed(hash, state),
+        }
+    }
+
+    /// Detects whether a successor collides with its parent, whose fingerprint it has.
+    #[inline(never)]
+    fn compare_states(self, parent: &M::State, successor: &M::State) {
+        // Most such steps change nothing, which is cheaper to see without the representatives.
+        if !self.needs_parents() || parent == successor {
+            return;
+        }
+        self.of.states.compare(
+            self.representative(parent).as_ref().unwrap_or(parent),
+            self.representative(successor).as_ref().unwrap_or(successor),
+        );
+    }
 }
 
 impl<M: Searchable> StateSpace for Space<'_, M> {
-    type State = M::State;
+    type State = Held<M::State>;
     type Action = M::Action;
 
-    fn initial(self) -> Vec<M::State> {
-        self.typed.initial_typed()
+    fn initial(self) -> Vec<Self::State> {
+        let states = self.typed.initial_typed().into_iter();
+        states.map(|state| self.hold(state)).collect()
     }
 
     #[inline]
     fn steps(
         self,
-        state: &M::State,
+        state: &Self::State,
         buffer: &mut Vec<M::Action>,
-        mut each: impl FnMut(Listed<'_, M::Action>, M::State),
+        mut each: impl FnMut(Listed<'_, M::Action>, Self::State),
     ) -> u64 {
         let mut cut = 0;
         buffer.clear();
@@ -756,11 +829,14 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
             let action = buffer.get(position);
             let next = match action {
                 Some(action) => self.model.next_state(state, action.clone()),
-                None => Some(state.clone()),
+                None => Some(M::State::clone(state)),
             };
             match next {
                 Some(next) if self.is_within(&next) => {
-                    each(action.map(|action| (action, position as u32)), next);
+                    each(
+                        action.map(|action| (action, position as u32)),
+                        self.hold(next),
+                    );
                     continue;
                 }
                 next => cut += u64::from(next.is_some()),
@@ -776,10 +852,10 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
     #[inline(always)]
     fn audited_steps(
         self,
-        state: &M::State,
+        state: &Self::State,
         buffer: &mut Vec<M::Action>,
         repeats: usize,
-        mut each: impl FnMut(u16, u32, M::State),
+        mut each: impl FnMut(u16, Self::State),
     ) -> u64 {
         if repeats > 1 {
             self.audit(state, repeats);
@@ -794,7 +870,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
             self.typed.confirm_actions(state, actions.as_slice());
         }
         let mut cut = 0;
-        for position in 0..steps as u32 {
+        for _ in 0..steps {
             let mut kind = None;
             let next = match actions.next() {
                 Some(action) if !needs_copy => {
@@ -809,7 +885,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
             };
             match kind {
                 // A step by copy has already tested the boundary.
-                Some(kind) if needs_copy || self.is_within(&next) => each(kind, position, next),
+                Some(kind) if needs_copy || self.is_within(&next) => each(kind, self.hold(next)),
                 _ => cut += 1,
             }
         }
@@ -818,17 +894,22 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
 
     fn successor(
         self,
-        state: &M::State,
+        state: &Self::State,
         buffer: &mut Vec<M::Action>,
         position: u32,
-    ) -> Option<M::State> {
+    ) -> Option<Self::State> {
         buffer.clear();
         self.model.actions(state, buffer);
-        (self.model).next_state(state, buffer.get(position as usize)?.clone())
+        let action = buffer.get(position as usize)?.clone();
+        self.model.next_state(state, action).map(Held::Owned)
     }
 
     #[inline(always)]
-    fn classify(self, state: &M::State, action: Listed<'_, M::Action>) -> (u16, Option<Instance>) {
+    fn classify(
+        self,
+        state: &Self::State,
+        action: Listed<'_, M::Action>,
+    ) -> (u16, Option<Instance>) {
         match action {
             Some((action, position)) => self.kind_and_instance(Some(state), action, Some(position)),
             None => (self.of.kinds.pseudo(), None),
@@ -836,32 +917,31 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
     }
 
     #[inline(always)]
-    fn fingerprint(self, state: &M::State) -> Fingerprint {
-        let representative = self.searched_representative(state);
-        self.of
-            .states
-            .identify(representative.as_ref().unwrap_or(state))
+    fn fingerprint(self, state: &Self::State) -> Fingerprint {
+        match self.searched_representative(state) {
+            Some(representative) => self.identify_representative(representative),
+            None => self.identify(self.of.options.hashing.fingerprint(&**state), state),
+        }
     }
 
     #[inline(always)]
-    fn transient_fingerprint(self, state: &M::State, origin: Option<Origin<'_, M::State>>) -> u64 {
-        let representative = self.searched_representative(state);
-        let state = representative.as_ref().unwrap_or(state);
-        let hashing = self.of.options.hashing;
-        let hash = hashing.transient(state);
-        if const { size_of::<M::State>() > LARGE }
-            && representative.is_none()
-            && let Some(origin) = origin
-        {
-            let successor = Successor {
-                state,
-                origin,
-                hashing,
-                take: &|parent, position| self.successor(parent, &mut Vec::new(), position),
-            };
-            return self.of.states.identify_hashed(hash, &successor).low;
+    fn transient_fingerprint(self, state: &Self::State) -> u64 {
+        // A `Checkable` may have representatives for some states, although none for its initial ones.
+        if let Some(representative) = self.searched_representative(state) {
+            return self.transient_representative(representative);
         }
-        self.of.states.identify_hashed(hash, &state).low
+        let hash = self.of.options.hashing.transient(&**state);
+        self.identify(hash, state).low
+    }
+
+    #[inline(always)]
+    fn is_unchanged(self, parent: &Self::State, successor: &Self::State) -> bool {
+        **parent == **successor
+    }
+
+    #[inline(always)]
+    fn observe(self, state: &Self::State) {
+        self.of.states.observe(&**state);
     }
 
     #[inline(always)]
@@ -869,24 +949,64 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
         self.of.states.needs_parents()
     }
 
-    #[inline(never)]
-    fn compare_with_parent(self, parent: &M::State, successor: &M::State) {
-        // Most such steps change nothing, which is cheaper to see without the representatives.
-        if !self.needs_parents() || parent == successor {
-            return;
-        }
-        self.of.states.compare(
-            self.representative(parent).as_ref().unwrap_or(parent),
-            self.representative(successor).as_ref().unwrap_or(successor),
-        );
+    fn compare_with_parent(self, parent: &Self::State, successor: &Self::State) {
+        self.compare_states(parent, successor);
     }
 
-    fn evaluate(self, state: &M::State, open: u64) -> u64 {
+    fn evaluate(self, state: &Self::State, open: u64) -> u64 {
         self.typed.evaluate_typed(state, open)
     }
 
-    fn audit(self, state: &M::State, repeats: usize) {
-        self.of.audit_state(state, repeats);
+    fn audit(self, state: &Self::State, repeats: usize) {
+        self.of.audit_state(&**state, repeats);
+    }
+}
+
+impl<M: Searchable> Configured<M> for Space<'_, M> {
+    fn model(&self) -> &M {
+        self.model
+    }
+
+    fn options(&self) -> &Options {
+        &self.of.options
+    }
+
+    fn conditions(&self) -> &[Condition<M>] {
+        &self.typed.conditions
+    }
+
+    fn boundary(&self) -> Option<&Condition<M>> {
+        self.typed.definition.boundary.as_ref()
+    }
+
+    fn predicates(&self, state: &M::State, open: u64) -> u64 {
+        self.typed.evaluate_typed(state, open)
+    }
+
+    fn kind_of(&self, action: &M::Action) -> u16 {
+        self.kind(action)
+    }
+
+    fn instance_of(&self, action: &M::Action) -> Option<Instance> {
+        self.kind_and_instance(None, action, None).1
+    }
+
+    fn representative_of(&self, state: &M::State) -> Option<M::State> {
+        self.searched_representative(state)
+    }
+
+    fn collide(&self, one: &dyn Debug, other: &dyn Debug) {
+        self.of.parts.collide(one, other);
+    }
+
+    fn tie(&self, one: &dyn Debug, other: &dyn Debug) -> ! {
+        if self.of.options.is_shared {
+            refuse(format_args!(
+                "`Ord` finds two unequal values equal:\n  {one:?}\n  {other:?}\n{SHARED}: make `Ord` compare all that `==` does"
+            ));
+        }
+        self.of.has_tied_actions.store(true, Ordering::Relaxed);
+        resume_unwind(Box::new(Restart))
     }
 }
 
@@ -900,8 +1020,11 @@ impl<M: Searchable> Inspector for Space<'_, M> {
     }
 
     fn representative_fingerprint(&self, state: &dyn Any) -> Fingerprint {
-        self.typed
-            .fingerprint(self.of, decoded::<M::State>(state), None)
+        let state = decoded::<M::State>(state);
+        let representative = self.searched_representative(state);
+        let representative = representative.unwrap_or_else(|| state.clone());
+        self.of.states.observe(&representative);
+        self.identify_representative(representative)
     }
 
     fn needs_parent_representatives(&self) -> bool {
@@ -909,7 +1032,7 @@ impl<M: Searchable> Inspector for Space<'_, M> {
     }
 
     fn compare_representatives(&self, parent: &dyn Any, successor: &dyn Any) {
-        self.compare_with_parent(decoded(parent), decoded(successor));
+        self.compare_states(decoded(parent), decoded(successor));
     }
 }
 

@@ -161,3 +161,36 @@ fn bound_that_the_full_model_rejects_is_an_error() {
     let arguments = "check --budget full --bound items=9";
     assert_contains(&command(&models, arguments, 2), "--budget full ignores it");
 }
+
+#[test]
+fn every_model_has_the_bound_depth_unless_it_uses_the_name() {
+    let short = || queue(9, 9).always("short", |_, offered| *offered < 5);
+    let text = command(&[model("q", short())], "check --bound depth=4", 0);
+    assert_contains(&text, "depth=4");
+    assert_contains(&text, "paths of at most 4 steps");
+    command(&[model("q", short().depth(4))], "check --bound depth=5", 1);
+
+    let full = short().sometimes("full", |queue, offered| *offered == queue.capacity);
+    let text = command(&[model("q", full)], "check --bound depth=4", 0);
+    assert_contains(&text, "--bound waives unreached:full");
+
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().display();
+    command(
+        &[model("q", short())],
+        &format!("check --bound depth=5 --out {out}"),
+        1,
+    );
+    let fixed = queue(9, 9).always("short", |_, offered| *offered < 6);
+    command(
+        &[model("q", fixed)],
+        &format!("rerun {out} --expect holds"),
+        0,
+    );
+
+    let own = || short().parameter("depth", |queue| &mut queue.items);
+    let text = command(&[model("q", own())], "check --bound depth=4", 0);
+    assert!(!text.contains("paths of at most"), "{text}");
+    let error = own().depth(4).run();
+    assert_contains(error.error().unwrap(), "has a parameter of that name");
+}

@@ -213,7 +213,7 @@ fn sync_count_of_zero_keeps_the_violation() {
 
 #[test]
 fn selected_property_does_not_hide_a_panic_or_an_empty_check() {
-    let only = |check| Check::from(check).only("converges").run();
+    let only = |check: Convergence<Bag>| Check::from(check).only("converges").run();
     let panics = only(Bag::check(|_, _| panic!("no route")));
     assert_eq!(panics.verdict("no_panic"), Verdict::Violated);
     assert_eq!(

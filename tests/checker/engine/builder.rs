@@ -505,3 +505,11 @@ fn checkpoint_of_another_parameter_value_is_refused() {
     assert_eq!(run(5).unwrap().states(), 6);
     assert!(matches!(run(9), Err(SearchError::Foreign { what, .. }) if what == "bounds"));
 }
+
+#[test]
+#[should_panic = "a `Check` runs only once"]
+fn second_run_of_a_check_panics() {
+    let check = Check::new(Numbers::new(|_| Vec::new()));
+    let _ = check.run();
+    let _ = check.run();
+}

@@ -112,7 +112,7 @@ fn assert_cause(calls: &[u8], script: Script, parts: &[&str]) {
 /// Asserts that the key and `Eq` are blamed for a script whose call 1 changes only `hidden`.
 #[track_caller]
 fn assert_too_coarse(calls: &[u8], script: Script, subject: &str) {
-    let [replayed, cloned] = checks(&scenario(calls), script).map(Check::run);
+    let [replayed, cloned] = checks(&scenario(calls), script).map(|check| check.run());
     assert_error(&replayed, &["key is too coarse", "`Node::key`", subject]);
     assert_error(&cloned, &["`Eq` is too coarse", "hidden: 0 → ", subject]);
 }
@@ -181,7 +181,7 @@ fn counterexample_that_only_a_coarse_key_allows_is_withdrawn() {
     let scenario = scenario(&[&[1; 60][..], &[2]].concat());
     let [replayed, _] = checks(&scenario, script);
     assert_error(&replayed.run(), &["key is too coarse"]);
-    let [unaudited, _] = checks(&scenario.audit(false), script).map(Check::run);
+    let [unaudited, _] = checks(&scenario.audit(false), script).map(|check| check.run());
     assert_eq!(unaudited.verdict("no_exception"), Verdict::Violated);
     assert!(
         unaudited.to_string().contains("audit: none of"),

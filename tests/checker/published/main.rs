@@ -15,8 +15,8 @@ use classics::gossip::{Action, Gossip};
 use classics::grid::Grid;
 use classics::paxos;
 use classics::two_phase::TwoPhase;
-use concord_checker::Check;
 use concord_checker::engine::{Backend, Job, Judgement, Run, search_unaudited};
+use concord_checker::{Check, Runnable};
 use concord_search::disk::Disk;
 use concord_search::limits::Limits;
 use concord_search::model::baseline::peer;
@@ -86,8 +86,8 @@ fn paxos_state_space_matches_stateright() {
     baseline.assert_properties();
     assert_eq!(baseline.unique_state_count(), states);
     assert_eq!(baseline.max_depth(), depth + 1);
-    for check in [Check::new, Check::actors] {
-        let checked = check(paxos_with(clients)).threads(2).run();
+    let check = || Check::new(paxos_with(clients)).threads(2);
+    for checked in [check().run(), Runnable::run(&check())] {
         checked.assert_holds();
         assert_eq!(
             (checked.states(), checked.depth().unwrap()),

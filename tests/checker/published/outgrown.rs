@@ -1,56 +1,60 @@
 //! A memoized search whose tables outgrow the memory limit.
 
-use std::borrow::Cow;
 use std::io::Read as _;
 use std::path::Path;
 use std::{env, thread};
 
 use crate::process::again;
+use concord_checker::processes::{Part, Parts, Processes};
 use concord_checker::{Check, Checked};
 use concord_distributed::Process;
 use concord_search::disk::Disk;
-use stateright::Expectation::Always;
-use stateright::actor::{Actor, ActorModel, Id, Out, model_timeout};
+use stateright::Model;
 
 const STATES: usize = 160_000;
 const MEMORY: usize = 128 << 20;
 
 /// Descends a binary tree whose root is 1. Each position is a new part, and together they exceed [`MEMORY`].
-struct Walker;
+struct Tree;
 
-impl Actor for Walker {
-    type Msg = ();
-    type State = (usize, Vec<u8>);
-    type Timer = usize;
-    type Storage = ();
-    type Random = ();
+impl Model for Tree {
+    type State = Part<(usize, Vec<u8>)>;
+    type Action = usize;
 
-    fn on_start(&self, _: Id, _: &Option<()>, out: &mut Out<Self>) -> Self::State {
-        (0..2).for_each(|side| out.set_timer(side, model_timeout()));
-        (1, vec![1; 700])
+    fn init_states(&self) -> Vec<Self::State> {
+        vec![Part::new((1, vec![1; 700]))]
     }
 
-    fn on_timeout(
-        &self,
-        _: Id,
-        state: &mut Cow<'_, Self::State>,
-        side: &usize,
-        out: &mut Out<Self>,
-    ) {
-        out.set_timer(*side, model_timeout());
-        if 2 * state.0 + side <= STATES {
-            state.to_mut().0 = 2 * state.0 + side;
-        }
+    fn actions(&self, state: &Self::State, sides: &mut Vec<usize>) {
+        self.all_actions(state, sides);
+    }
+
+    fn next_state(&self, state: &Self::State, side: usize) -> Option<Self::State> {
+        let position = 2 * state.0 + side;
+        (position <= STATES).then(|| Part::new((position, state.1.clone())))
     }
 }
 
-type Tree = ActorModel<Walker>;
+impl Processes for Tree {
+    fn processes(&self) -> usize {
+        1
+    }
+
+    fn process_actions(&self, _: &Self::State, _: usize, sides: &mut Vec<usize>) {
+        sides.extend(0..2);
+    }
+
+    fn parts(state: &mut Self::State, parts: &mut Parts<'_>) {
+        parts.add(state);
+    }
+}
 
 fn check() -> Check<Tree> {
-    Check::actors(ActorModel::new((), ()).actor(Walker))
-        .actors_property(Always, "early", |_, states| states[0].0 != 200)
-        .actors_property(Always, "late", |_, states| states[0].0 != STATES)
-        .actors_property(Always, "all", |_, _| true)
+    Check::new(Tree)
+        .memoize()
+        .always("early", |_, state| state.0 != 200)
+        .always("late", |_, state| state.0 != STATES)
+        .always("all", |_, _| true)
         .memory(MEMORY)
 }
 

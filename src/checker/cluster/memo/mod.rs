@@ -348,7 +348,6 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         machine.add_move(&Move {
             kind,
             label,
-            rank: 0,
             changes: &changes,
             later,
         })

@@ -50,7 +50,8 @@ impl Decision<'_> {
     pub(super) fn run(&self, models: &mut Models<'_, '_>) -> Result<Findings, SearchError> {
         let model = models.audited(&self.changes);
         let is_forced = model.options.method == Method::Pairs;
-        let is_wanted = is_forced || model.options.method == Method::Auto && self.may_prove;
+        let may_prove = self.may_prove && model.schema().depth.is_none();
+        let is_wanted = is_forced || model.options.method == Method::Auto && may_prove;
         // A variant needs a counterexample and a mistake in the model needs an error, and only a search yields these.
         let is_provable = self.search.job.variant.is_none() && model.schema().mistake.is_none();
         let prover = model.schema().prover.clone();

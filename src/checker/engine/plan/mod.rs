@@ -565,9 +565,14 @@ impl<'a> Execution<'a, '_, '_> {
 
     /// Takes walks on the model with these bounds changed.
     fn take_walks(&mut self, batch: Batch<'_>, walker: Walker, changes: &[Change]) -> Findings {
+        let model = self.models.with(changes);
+        let mut walks = batch.walks;
+        if let (Walker::States, Some(depth)) = (walker, model.schema().depth) {
+            walks.depth = walks.depth.min(depth);
+        }
         let plan = Plan {
             search: batch.search,
-            walks: batch.walks,
+            walks,
             fixed: self.plan.fixed.clone(),
             ..*self.plan
         };
@@ -583,7 +588,6 @@ impl<'a> Execution<'a, '_, '_> {
             change,
             max_steps: batch.max_steps,
         };
-        let model = self.models.with(changes);
         let walk = || match walker {
             Walker::Live(_) => simulation.walk_live(model),
             // Only the description of a simulation is guarded already.

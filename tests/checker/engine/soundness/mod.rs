@@ -1,11 +1,13 @@
 //! Soundness tests, on models designed to provoke a wrong verdict.
 
+mod depth;
 mod fairness;
 mod identity;
 mod mistakes;
 mod properties;
 mod rerun;
 mod set_order;
+mod trust;
 
 use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};

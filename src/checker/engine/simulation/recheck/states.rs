@@ -99,7 +99,10 @@ fn follow<'a, 's>(
             has_reached_time = time.is_none() || time >= case.time;
             is_time_running |= model.enabled(path.last()).next().is_some();
         }
-        if violates(model, &mut path, property, clock) {
+        // A guess can add steps, and a check would not report a violation beyond the bound on the depth.
+        let steps = path.actions.len();
+        let is_within = model.schema().depth.is_none_or(|depth| steps <= depth);
+        if is_within && violates(model, &mut path, property, clock) {
             case.violated();
             break;
         }
@@ -270,7 +273,13 @@ impl Open<'_, '_> {
         {
             case.doubt(message);
         }
+        let bound = findings.run.within_steps();
         match (self.requirement, max_depth) {
+            (Requirement::Depth(depth), _) if bound.is_some_and(|bound| bound < depth) => {
+                case.doubt(format!(
+                    "the bound `depth` is below the saved depth of {depth}"
+                ));
+            }
             _ if holds => case.fixed(),
             (Requirement::Depth(_), Some(depth)) if findings.run.stop.is_none() => {
                 case.not_found_in(format!("the paths of up to {}", counted(depth, "step")));
