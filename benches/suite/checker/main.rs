@@ -1,7 +1,7 @@
 //! Benchmarks the checker's public API against the faster of stateright's BFS and DFS, on one thread.
 //!
-//! Concord runs with its default safeguards. Both use mimalloc, as the command does, and check the same safety
-//! properties. After `cargo bench --bench checker --`:
+//! Concord runs with its default safeguards. Both check the same safety properties, and use mimalloc, as the command
+//! does, unless the feature `system-allocator` is on. After `cargo bench --bench checker --`:
 //!
 //! - `NAME` measures only the spaces that have `NAME` in their name.
 //! - `--search SPACE ENGINE` makes one search in this process, as a profiler needs it. `SPACE` is the start of a name.
@@ -12,15 +12,15 @@ mod models;
 mod search;
 mod spaces;
 
-use mimalloc::MiMalloc;
 use support::{RUNS, Spread};
 
 use cost::Cost;
 use search::Engine;
 use spaces::{SPACES, Space};
 
+#[cfg(not(feature = "system-allocator"))]
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() {
     if cfg!(not(target_os = "linux")) {
@@ -44,20 +44,20 @@ fn main() {
 /// Prints the ratios of each of concord's engines on a space: the speed against the faster search of stateright, and the
 /// memory against its DFS. Above 1, concord is better.
 fn compare(space: &Space) {
-    let mut speeds = space.engines.map(|_| Vec::new());
-    let mut memories = space.engines.map(|_| Vec::new());
+    let mut speeds = vec![Vec::new(); space.engines.len()];
+    let mut memories = speeds.clone();
     for _ in 0..RUNS {
         let bfs = Cost::measure(space, Engine::Bfs);
         let dfs = Cost::measure(space, Engine::Dfs);
         assert_eq!(bfs.states, dfs.states);
-        for (index, engine) in space.engines.into_iter().enumerate() {
-            let ours = Cost::measure(space, engine);
+        for (index, engine) in space.engines.iter().enumerate() {
+            let ours = Cost::measure(space, *engine);
             assert_eq!(ours.states, dfs.states);
             speeds[index].push(bfs.seconds.min(dfs.seconds) / ours.seconds);
             memories[index].push(dfs.mebibytes / ours.mebibytes);
         }
     }
-    for ((engine, speeds), memories) in space.engines.into_iter().zip(speeds).zip(memories) {
+    for ((engine, speeds), memories) in space.engines.iter().zip(speeds).zip(memories) {
         let speed = Spread::of(speeds).expect("there are runs");
         let memory = Spread::of(memories).expect("there are runs");
         println!("{}, {engine:?}: speed {speed}, memory {memory}", space.name);

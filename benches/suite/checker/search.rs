@@ -1,6 +1,6 @@
 //! One search of a model, by concord's public API or by stateright.
 
-use concord::Check;
+use concord::{Check, Checked};
 use concord_search::model::Searchable;
 use serde::Deserialize;
 use stateright::Checker;
@@ -21,21 +21,22 @@ pub(crate) enum Engine {
 }
 
 impl Engine {
-    /// Searches a model that has its own properties, and returns the number of states. `check` prepares it for concord.
-    pub(crate) fn search<M: Searchable>(self, model: M, check: fn(M) -> Check<M>) -> usize {
+    /// Searches a model that has its own properties, and returns the number of states.
+    ///
+    /// `run` calls `Check::run` where the model's type is known, as a user does. That selects the engine for actors.
+    pub(crate) fn search<M: Searchable>(self, model: M, run: fn(Check<M>) -> Checked<M>) -> usize {
         match self {
-            Engine::Concord => by_concord(check(model)),
+            Engine::Concord => passed(&run(Check::new(model))),
             Engine::Declared => panic!("this model declares no reads"),
-            Engine::FailFast => by_concord(check(model).fail_fast()),
+            Engine::FailFast => passed(&run(Check::new(model).fail_fast())),
             Engine::Bfs => by_stateright(model.checker().threads(1).spawn_bfs()),
             Engine::Dfs => by_stateright(model.checker().threads(1).spawn_dfs()),
         }
     }
 }
 
-/// Runs a check that must hold, and returns the number of states.
-pub(crate) fn by_concord<M: Searchable>(check: Check<M>) -> usize {
-    let checked = check.threads(1).run();
+/// Returns the number of states of a check that must hold.
+pub(crate) fn passed<M: Searchable>(checked: &Checked<M>) -> usize {
     checked.assert_holds();
     checked.states()
 }

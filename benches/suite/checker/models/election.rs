@@ -151,7 +151,7 @@ pub(crate) fn with_properties(system: System) -> System {
 
 /// Adds the properties with declared reads.
 pub(crate) fn with_declared_reads(system: System) -> Check<System> {
-    Check::actors(system)
+    Check::new(system)
         .actors_property(Always, "one_leader_per_term", |_, nodes| {
             has_one_leader_per_term(nodes)
         })

@@ -7,7 +7,7 @@ use stateright::Expectation::Always;
 
 /// Adds the properties with declared reads, except the one that reads the network.
 pub(crate) fn with_declared_reads(system: System) -> Check<System> {
-    Check::actors(system)
+    Check::new(system)
         .unbounded()
         .history_property(Always, "linearizable", |_, history| {
             is_linearizable(history)

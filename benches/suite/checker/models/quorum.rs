@@ -200,7 +200,7 @@ pub(crate) fn with_properties(system: System) -> System {
 
 /// Adds the properties with declared reads.
 pub(crate) fn with_declared_reads(system: System) -> Check<System> {
-    Check::actors(system)
+    Check::new(system)
         .history_property(Always, "linearizable", |_, history| {
             is_linearizable(history)
         })

@@ -188,7 +188,7 @@ pub(crate) fn with_properties(system: System) -> System {
 
 /// Adds the properties with declared reads.
 pub(crate) fn with_declared_reads(system: System) -> Check<System> {
-    Check::actors(system)
+    Check::new(system)
         .actors_boundary(|system, nodes, _| restarts(nodes) <= system.cfg)
         .actors_property(Always, "logs_agree", |_, nodes| logs_agree(nodes))
         .actors_and_history_property(Always, "commits_are_durable", |_, nodes, committed| {
