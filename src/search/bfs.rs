@@ -12,6 +12,7 @@ use super::edges::Edges;
 use super::fairness::Instance;
 use super::fingerprint::Fingerprint;
 use super::frontier::{Frontier, LookaheadResults, Steps};
+use super::identifier::Identifier;
 use super::limits::{Clock, Limits, Notice, Observer, Stop};
 use super::liveness::Answer;
 use super::notes::SharedNotes;
@@ -256,6 +257,8 @@ pub struct SearchContext<'a> {
     pub max_depth: Option<usize>,
     pub limits: &'a Limits,
     pub notes: &'a SharedNotes,
+    /// The table that identifies the model's states. A checkpoint stores its doubt about their `Hash`.
+    pub identifier: &'a Identifier,
     pub clock: &'a Clock<'a>,
     pub observer: &'a dyn Observer,
     pub pool: ThreadPool,

@@ -180,6 +180,10 @@ impl Identifier {
             is_shared,
             ..Identifier::default()
         };
+        // No single run or process need spend its quota, although the whole search exceeds it.
+        if is_shared && matches!(quota, Quota::Bytes(_)) {
+            identifier.evidence.get_or_init(Evidence::default);
+        }
         identifier.clear();
         identifier
     }
@@ -219,7 +223,7 @@ impl Identifier {
     #[inline(always)]
     pub(crate) fn observe<S: Debug + Hash>(&self, state: &S) {
         if let Some(evidence) = self.evidence.get()
-            && self.is_sampling()
+            && (self.is_sampling() || self.is_shared)
             && evidence.has_new_shape(state)
         {
             self.examine(evidence, state);

@@ -292,7 +292,7 @@ impl Search<'_> {
             .extend(standing.instances.take().unwrap_or_default());
         self.sums = standing.sums;
         let saved = standing.signature;
-        standing.restore(&mut self.explored, self.setting.notes);
+        standing.restore(&mut self.explored, self.setting);
         let own = self.agree_on_signature(Some(self.setting.clock))?;
         self.store
             .iter()
@@ -574,8 +574,13 @@ impl Search<'_> {
         }
         let signature = self.agree_on_signature(None)?;
         let instances = self.instances.iter().cloned().collect();
-        let notes = self.setting.notes;
-        let standing = SavedProgress::of(&self.explored, instances, self.sums, signature, notes);
+        let standing = SavedProgress::of(
+            &self.explored,
+            instances,
+            self.sums,
+            signature,
+            self.setting,
+        );
         let save =
             |store: &mut Store<'_>| store.written().and_then(|()| store.save(standing)).err();
         let failure = self.store.as_mut().and_then(save);

@@ -515,6 +515,7 @@ impl Phases<'_> {
                 max_depth,
                 limits,
                 notes: &model.notes,
+                identifier: &model.states,
                 clock,
                 observer,
                 pool,

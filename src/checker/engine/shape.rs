@@ -26,6 +26,7 @@ fn search(model: &Description<'_>) -> String {
         compiled: &model.compiled,
         max_depth: None,
         notes: &model.notes,
+        identifier: &model.states,
         enough: &[],
         fails_fast: false,
         stops_at_once: false,

@@ -12,11 +12,11 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::SearchError;
 use super::log::Extent;
-use crate::bfs::Explored;
+use crate::bfs::{Explored, SearchContext};
 use crate::digest::digest;
 use crate::fairness::Instance;
 use crate::fingerprint::Hashing;
-use crate::notes::{Notes, SharedNotes};
+use crate::notes::Notes;
 use crate::readable::escape;
 use crate::signature::Signature;
 
@@ -53,6 +53,9 @@ pub struct SavedProgress {
     kinds: BTreeMap<u16, String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     facts: Option<String>,
+    /// The reason why the states' `Hash` has failed its test. A resumed search may not meet such a state again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    doubt: Option<String>,
 }
 
 /// Checksums over state fingerprints, which verify that recomputed states equal the ones originally found.
@@ -82,8 +85,9 @@ impl SavedProgress {
         instances: Vec<Option<Instance>>,
         sums: Sums,
         signature: Signature,
-        notes: &SharedNotes,
+        setting: &SearchContext<'_>,
     ) -> Self {
+        let notes = setting.notes;
         SavedProgress {
             actions: explored.actions.clone(),
             found: explored.found.clone(),
@@ -93,11 +97,16 @@ impl SavedProgress {
             cut: explored.cut,
             facts: notes.export_facts(),
             kinds: notes.lock().kinds.clone(),
+            doubt: setting.identifier.doubt().map(str::to_owned),
         }
     }
 
     /// Copies the saved counts and findings into a resumed search.
-    pub fn restore(self, explored: &mut Explored, notes: &SharedNotes) {
+    pub fn restore(self, explored: &mut Explored, setting: &SearchContext<'_>) {
+        if let Some(why) = self.doubt {
+            setting.identifier.distrust(why);
+        }
+        let notes = setting.notes;
         notes.lock().merge(&Notes { kinds: self.kinds });
         notes.import_facts(self.facts);
         explored.cut = self.cut;
@@ -241,6 +250,7 @@ mod tests {
                 signature: Signature::default(),
                 cut: 0,
                 facts: None,
+                doubt: None,
                 kinds: [(1, "send".to_owned())].into(),
             },
             saves: 1,

@@ -154,7 +154,7 @@ impl Search<'_> {
             .recall(standing.instances.as_deref().unwrap_or_default());
         self.sums = standing.sums;
         let saved = standing.signature;
-        standing.restore(&mut self.explored, self.setting.notes);
+        standing.restore(&mut self.explored, self.setting);
         let own = self.signer.sign(&self.explored, Some(self.setting.clock));
         // An unverified checkpoint decides nothing.
         let own = own.inspect_err(|_| self.explored.found.fill(None));
@@ -287,7 +287,7 @@ impl Search<'_> {
             self.signer
                 .sign(&self.explored, None)
                 .map_err(EarlyExit::Limit)?,
-            self.setting.notes,
+            self.setting,
         ))?;
         self.saved = Some(Instant::now());
         Ok(())

@@ -42,7 +42,7 @@ fn signed_states_are_all_found_with_any_fingerprint() {
     let wide = everywhere(&|| check().wide_fingerprints().fingerprint_seed(9));
     assert_says(
         wide[0].assurance().unwrap(),
-        "states compared exactly; fingerprint seed 9",
+        "states compared exactly; Hash is not trusted; fingerprint seed 9",
     );
     for checked in wide.into_iter().chain([check().run()]) {
         assert_eq!(checked.states(), 120 * 120);

@@ -84,8 +84,11 @@ fn identity<M: Searchable>(checked: &Checked<M>) -> (Comparison, Option<HashTrus
 }
 
 #[test]
+#[ignore = "long"]
 fn derived_hash_is_trusted_beyond_the_budget() {
-    for checked in locally(&|| check(|index, _| (index % 3 == 0).then_some(index), false)) {
+    let check = || check(|index, _| (index % 3 == 0).then_some(index), false);
+    let shared = shared(&check).into_iter().map(Result::unwrap);
+    for checked in shared.chain(locally(&check)) {
         checked.assert_holds();
         assert_eq!(
             identity(&checked),
@@ -134,6 +137,31 @@ fn doubted_hash_without_a_collision_gives_an_exact_pass_that_says_why() {
             (Comparison::Exact, Some(HashTrust::Doubted))
         );
         assert_says(checked, "`Hash` is not trusted, because it");
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn resumed_search_distrusts_a_hash_whichever_run_meets_its_flaw() {
+    // At the first depth, neither run spends its budget. At the second, only the first run meets the coarse mark.
+    for depth in [LEN / 2, LEN - 50] {
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::checkpoint(folder.path());
+        let begun = check(late, true).max_depth(depth as usize);
+        assert!(!begun.run_on_disk(&disk).unwrap().holds());
+        assert_says(
+            check(late, true).run_on_disk(&disk).err().unwrap(),
+            "two unequal values have one fingerprint",
+        );
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::checkpoint(folder.path());
+        let begun = check(late, false).max_depth(depth as usize);
+        assert!(!begun.run_on_disk(&disk).unwrap().holds());
+        let resumed = check(late, false).run_on_disk(&disk).unwrap();
+        assert_eq!(
+            identity(&resumed),
+            (Comparison::Exact, Some(HashTrust::Doubted))
+        );
     }
 }
 
