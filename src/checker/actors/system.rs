@@ -73,9 +73,11 @@ pub(super) fn systems<'a, A: SearchableActor, C: 'static, H: SearchableHistory>(
 
 impl<A: SearchableActor, C, H: SearchableHistory> ActorSystem<'_, A, C, H> {
     fn class(&self, action: &Action<A>) -> Class {
+        let check = &*self.catalog.check;
+        let instance = check.instance_of(action, &|keys| keys.number(action));
         Class {
-            kind: self.catalog.check.kind_of(action),
-            instance: self.catalog.check.instance_of(action).map(Box::new),
+            kind: check.kind_of(action),
+            instance: instance.map(Box::new),
         }
     }
 

@@ -333,6 +333,26 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
 }
 
 #[test]
+#[ignore = "long"]
+fn threads_agree_on_the_fairness_of_an_action() {
+    let mut compared = 0;
+    for seed in 120..sized(150, 1_200) {
+        // Only a wide layer is divided among the threads.
+        let expected = reference(&system(seed), 4_800);
+        if expected.is_none_or(|(states, ..)| states < 1_000) {
+            continue;
+        }
+        let [alone, together] = [1, 2].map(|threads| {
+            let check = with_properties(Check::new(system(seed)), true);
+            paths(&check.threads(threads).run(), true)
+        });
+        assert_eq!(together, alone, "seed {seed}");
+        compared += 1;
+    }
+    assert!(compared > 0);
+}
+
+#[test]
 fn random_systems_get_the_counts_and_verdicts_of_stateright() {
     start_lookahead_early();
     let mut compared = HashMap::new();

@@ -6,6 +6,7 @@ use stateright::Model;
 
 use crate::fairness::Instance;
 use crate::fingerprint::Fingerprint;
+use crate::identifier::Identifier;
 use crate::model::{Condition, Options};
 
 /// The id that stands for the absence of a part.
@@ -160,7 +161,12 @@ pub trait Configured<M: Model>: Send + Sync {
 
     fn kind_of(&self, action: &M::Action) -> u16;
 
-    fn instance_of(&self, action: &M::Action) -> Option<Instance>;
+    /// Returns the action's fairness. `number` enters the action into a table that all threads share.
+    fn instance_of(
+        &self,
+        action: &M::Action,
+        number: &dyn Fn(&Identifier) -> u64,
+    ) -> Option<Instance>;
 
     /// Returns the state's representative, if symmetry reduction is on.
     fn representative_of(&self, state: &M::State) -> Option<M::State>;

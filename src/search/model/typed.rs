@@ -28,7 +28,7 @@ use crate::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
 use crate::fingerprint::{Fingerprint, Hashing};
 use crate::frontier::{Detail, Listed, StateSpace};
 use crate::held::Held;
-use crate::identifier::{Restart, SHARED};
+use crate::identifier::{Identifier, Restart, SHARED};
 use crate::invalid::{in_model, refuse};
 use crate::lookahead::Expander;
 use crate::memo::{Inspector, Memoized};
@@ -682,12 +682,42 @@ impl<'a, M: Searchable> Space<'a, M> {
         action: &M::Action,
         position: Option<u32>,
     ) -> (u16, Option<Instance>) {
+        self.classify_with(state, action, &|| {
+            self.number_of_action(state, action, position)
+        })
+    }
+
+    /// Returns an id that only equal actions share. A memoized action has no `position`, and its `state` may be
+    /// incomplete, so no other thread can recreate it.
+    fn number_of_action(
+        self,
+        state: Option<&M::State>,
+        action: &M::Action,
+        position: Option<u32>,
+    ) -> u64 {
+        let capture = || {
+            (
+                Action::listed(Rc::new(action.clone()), position.unwrap_or(0)),
+                position.and(state).cloned().map(State::new),
+            )
+        };
+        self.of.action_number(action, &capture)
+    }
+
+    /// Returns the kind and the instance of an action. `number` returns an id that only equal actions share.
+    #[inline(always)]
+    fn classify_with(
+        self,
+        state: Option<&M::State>,
+        action: &M::Action,
+        number: &dyn Fn() -> u64,
+    ) -> (u16, Option<Instance>) {
         let kind = self.kind(action);
         if !self.of.has_liveness {
             return (kind, None);
         }
         let selected = match self.typed.schema.has_selectors {
-            true => self.selected(state, action, position),
+            true => self.selected(state, action, number),
             false => Vec::new(),
         };
         let (declared, number) = match &self.typed.definition.hooks {
@@ -705,14 +735,13 @@ impl<'a, M: Searchable> Space<'a, M> {
         (kind, Some(instance))
     }
 
-    /// Returns the fairness constraints that the check's fairness closures put on an action. A memoized action has no
-    /// `position`, and its `state` may be incomplete.
+    /// Returns the fairness constraints that the check's fairness closures put on an action.
     #[inline(never)]
     fn selected(
         self,
         state: Option<&M::State>,
         action: &M::Action,
-        position: Option<u32>,
+        number: &dyn Fn() -> u64,
     ) -> Vec<Constraint> {
         let (definition, mut selected) = (&self.typed.definition, Vec::new());
         let mut add = |scope, number, strength| {
@@ -722,13 +751,6 @@ impl<'a, M: Searchable> Space<'a, M> {
                 strength,
             })
         };
-        let capture = || {
-            (
-                Action::listed(Rc::new(action.clone()), position.unwrap_or(0)),
-                position.and(state).cloned().map(State::new),
-            )
-        };
-        let number = || self.of.action_number(action, &capture);
         if definition.strong.iter().any(|selects| selects(action)) {
             add(Scope::Action, number(), Strength::Strong);
         } else if definition.weak.iter().any(|selects| selects(action)) {
@@ -987,8 +1009,13 @@ impl<M: Searchable> Configured<M> for Space<'_, M> {
         self.kind(action)
     }
 
-    fn instance_of(&self, action: &M::Action) -> Option<Instance> {
-        self.kind_and_instance(None, action, None).1
+    fn instance_of(
+        &self,
+        action: &M::Action,
+        number: &dyn Fn(&Identifier) -> u64,
+    ) -> Option<Instance> {
+        self.classify_with(None, action, &|| number(&self.of.keys))
+            .1
     }
 
     fn representative_of(&self, state: &M::State) -> Option<M::State> {
