@@ -98,6 +98,15 @@ pub fn hash<S: Hash + ?Sized>(value: &S) -> u64 {
     Hashing::default().shared_fingerprint(value).low
 }
 
+/// Permutes the numbers so that each bit of the result depends on all bits of `number`, as SplitMix64 does.
+/// The walks of a seed depend on its values.
+#[inline(always)]
+pub(crate) fn scramble(mut number: u64) -> u64 {
+    number = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    number = (number ^ number >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    number ^ number >> 31
+}
+
 /// A hasher that applies one-shot XXH3 to fixed-size blocks, each prefixed with the previous block's hash. XXH3's
 /// streaming hasher costs more to set up than a small state costs to compute.
 struct BlockHasher {

@@ -10,13 +10,13 @@ mod system;
 use std::panic::resume_unwind;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use moves::{Moves, Step, scramble};
+use moves::{Moves, Step};
 pub use system::{
     ABSENT, Class, Configured, Effect, Message, Network, OwnEffects, Parts, Rules, System,
 };
 
 use crate::fairness::Instance;
-use crate::fingerprint::Fingerprint;
+use crate::fingerprint::{Fingerprint, scramble};
 use crate::frontier::{Listed, StateSpace};
 use crate::lookahead::Cursor;
 use crate::model::{BoundaryPolicy, Description, State};

@@ -8,6 +8,7 @@ use std::ops::Range;
 use foldhash::HashMap;
 
 use super::system::{ABSENT, Class, Effect, Message, Network, Parts, Rules, System};
+use crate::fingerprint::scramble;
 
 /// The number of memoized changes of the history at which they are forgotten. A search stays near one history for
 /// long, so a small table answers most lookups.
@@ -69,14 +70,6 @@ pub(super) struct Moves<'a> {
 #[inline(always)]
 fn pair(first: u32, second: u32) -> u64 {
     u64::from(first) << 32 | u64::from(second)
-}
-
-/// Permutes the numbers so that each bit of the result depends on all bits of `number`, as SplitMix64 does.
-#[inline(always)]
-pub(super) fn scramble(mut number: u64) -> u64 {
-    number = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    number = (number ^ number >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-    number ^ number >> 31
 }
 
 /// Returns the key that a message has at this distance from the front of its queue.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::scheduler::mix;
+use crate::fingerprint::scramble;
 
 /// The kind of an [`Event`]. Its name is that of the corresponding action of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -255,7 +255,7 @@ impl fmt::Write for Words {
             }
             if self.letters > 1 {
                 self.shape.hash = add(self.shape.hash, self.word);
-                for byte in &mix(self.word).to_le_bytes()[..4] {
+                for byte in &scramble(self.word).to_le_bytes()[..4] {
                     self.shape.words |= 1 << (byte % 128);
                 }
             }

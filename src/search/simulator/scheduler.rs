@@ -20,6 +20,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::Effect;
 use super::event::{EventKind, Shape};
+use crate::fingerprint::scramble;
 
 /// The random source of a run.
 pub type Random = ChaCha8Rng;
@@ -192,7 +193,7 @@ impl Scheduler {
 
     /// Returns one of `options`, and the same one for an equal parameter and key throughout the run.
     fn parameter<T: Copy>(&self, parameter: Parameter, key: u64, options: &[T]) -> T {
-        let hash = mix(mix(self.mix ^ parameter as u64) ^ key);
+        let hash = scramble(scramble(self.mix ^ parameter as u64) ^ key);
         options[(((hash >> 32) * options.len() as u64) >> 32) as usize]
     }
 
@@ -502,13 +503,6 @@ pub(super) fn is_fault(kind: EventKind) -> bool {
         kind,
         Break | Crash | Duplicate | Lose | LoseData | Partition
     )
-}
-
-/// The finalizer of SplitMix64.
-pub(super) fn mix(value: u64) -> u64 {
-    let value = (value ^ value >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let value = (value ^ value >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-    value ^ value >> 31
 }
 
 /// Returns an index with a probability that is proportional to its weight.
