@@ -25,7 +25,7 @@ pub enum Comparison {
     Sampled,
 }
 
-/// The reason why a search has relied on the `Hash` of its states, or has not.
+/// The reason why a search has relied on the `Hash` of its states, or has not. A greater value assumes more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]

@@ -61,7 +61,8 @@ pub(crate) enum Quota {
     Values(usize),
     /// States up to this estimated size. Their `Hash` is a user's, so only one that passes its test is trusted beyond.
     Bytes(usize),
-    /// The same size, for states whose `Hash` is not tested. A slow test searches the built-in models exactly instead.
+    /// States up to this estimated size, beyond which their `Hash` is trusted without a test. This is the quota of the
+    /// built-in models, which `.ci/run exact` searches exactly, and of tables outside a search.
     Untested(usize),
     /// No states, and no sample either, because their `Hash` is declared to be their identity.
     Nothing,

@@ -222,7 +222,7 @@ impl<A: SearchableActor, C: 'static, H: SearchableHistory> Check<ActorModel<A, C
     note = "give the closure's parameter a type, or write `|check| check.run()` instead of `Check::run`"
 )]
 pub trait SearchableActorModel: Searchable + Sized {
-    #[doc(hidden)]
+    /// Returns the check with the engine for actors, as [`Check::actors`] would have created it.
     fn with_engine(check: Check<Self>) -> Check<Self>;
 }
 

@@ -368,8 +368,11 @@ impl<'a> Description<'a> {
     }
 
     pub(crate) fn actors(&self, pool: ThreadPool) -> Option<Actors<'_>> {
-        let systems = || self.search().actors(self, pool.threads());
-        Some(Actors::new(self, self.uses_actor_engine().then(systems)??))
+        if !self.uses_actor_engine() {
+            return None;
+        }
+        let systems = self.search().actors(self, pool.threads())?;
+        Some(Actors::new(self, systems))
     }
 
     /// Returns the unmemoized search frontier, which stores whole states.
@@ -394,7 +397,10 @@ impl<'a> Description<'a> {
 
     /// Returns the depth-first loop for a search in memory, if that is faster than [`Description::values`].
     pub(crate) fn lookahead(&self) -> Option<Expander<'_>> {
-        (!self.has_pseudo_states()).then(|| self.search().lookahead(self))?
+        if self.has_pseudo_states() {
+            return None;
+        }
+        self.search().lookahead(self)
     }
 
     /// Returns the calculator of the model's signature, which fingerprints states as the memoized search does.

@@ -716,9 +716,10 @@ impl<'a, M: Searchable> Space<'a, M> {
         if !self.of.has_liveness {
             return (kind, None);
         }
-        let selected = match self.typed.schema.has_selectors {
-            true => self.selected(state, action, number),
-            false => Vec::new(),
+        let selected = if self.typed.schema.has_selectors {
+            self.selected(state, action, number)
+        } else {
+            Vec::new()
         };
         let (declared, number) = match &self.typed.definition.hooks {
             Some(hooks) if self.of.kinds.is_fair(kind) => {
