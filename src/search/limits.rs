@@ -129,8 +129,7 @@ pub struct Provisional {
     pub saved: serde_json::Value,
 }
 
-const TRUST_HASH: &str =
-    "To count states with equal hashes as one, pass `--trust-hash` or call `Check::trust_hash`";
+const TRUST_HASH: &str = "To count states with equal hashes as one, which can hide a violation, pass `--trust-hash` or call `Check::trust_hash`";
 
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -662,15 +662,26 @@ fn messages_that_ord_cannot_tell_apart_are_searched_as_whole_states() {
             }
         }
     }
-    let model = ActorModel::new((), ()).actor(Worker);
-    let model = model.init_network(Network::new_unordered_nonduplicating([]));
-    let check = Check::new(model).always("unordered", |_, state| {
-        *state.actor_states[0] != [0, 3, 1, 4, 2]
-    });
-    let checked = check.run();
+    let check = || {
+        let model = ActorModel::new((), ()).actor(Worker);
+        let model = model.init_network(Network::new_unordered_nonduplicating([]));
+        Check::new(model).always("unordered", |_, state| {
+            *state.actor_states[0] != [0, 3, 1, 4, 2]
+        })
+    };
+    let checked = check().run();
     assert_eq!(
         (checked.states(), checked.steps("unordered")),
         (66, Some(5))
+    );
+
+    // A checkpoint outlives the search, so the engine cannot change midway.
+    let folder = tempfile::tempdir().unwrap();
+    let refused = check().run_on_disk(&Disk::checkpoint(folder.path()));
+    let text = refused.map_or_else(|error| error.to_string(), |checked| checked.to_string());
+    assert!(
+        text.contains("`Ord` finds two unequal values equal"),
+        "{text}"
     );
 }
 

@@ -43,7 +43,7 @@ const STARVES_CUT_ACTION: &str =
 const NEEDS_LONGER_PATHS: &str =
     "a search to the bound `depth` cannot show that a liveness property holds";
 const ACTOR_MEMORY: &str = "the search of an `ActorModel` keeps each distinct actor state, message and history in memory; \
-    if these are large, try `--trust-hash` or `Check::trust_hash`";
+    if these are large, try `--trust-hash` or `Check::trust_hash`, which miss states that differ only in the owner of a timer";
 
 /// The reason reported when a path cannot be replayed to produce its counterexample.
 pub(super) const DIVERGED: &str =
