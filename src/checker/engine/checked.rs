@@ -300,7 +300,7 @@ impl Summary {
             }
         });
         let mut declared = model.properties.iter().filter_map(|p| p.fairness);
-        let is_unfair = !model.schema().has_selectors
+        let is_unfair = model.schema().selectors.is_empty()
             && declared.all(|fair| fair.weak.is_empty() && fair.strong.is_empty());
         Summary {
             details: details.collect(),

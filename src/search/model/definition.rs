@@ -333,8 +333,10 @@ impl<M: Model + 'static> Definition<M> {
         schema.diagnostics.clone_from(&self.diagnostics);
         schema.simulator.clone_from(&self.simulator);
         schema.prover = self.prover.as_ref().map(|prover| prover(model));
-        schema.has_selectors =
-            !(self.weak.is_empty() && self.strong.is_empty() && self.groups.is_empty());
+        let weak = self.weak.iter().map(|_| Strength::Weak);
+        let strong = self.strong.iter().map(|_| Strength::Strong);
+        let groups = self.groups.iter().map(|(strength, _)| *strength);
+        schema.selectors = weak.chain(strong).chain(groups).collect();
         schema.is_actor_model = std::any::type_name::<M>().starts_with("stateright::actor::");
         schema.has_actor_engine = self.actors.is_some();
         let stated = self.documentation.map(|stated| stated(model));

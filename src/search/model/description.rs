@@ -321,16 +321,16 @@ impl<'a> Description<'a> {
 
     /// Returns a property's fairness as reports print it, or `None` for a safety property.
     pub fn fair_kinds(&self, property: &PropertyInfo) -> Option<FairKinds> {
-        let has_selectors = property.fairness.is_none() || self.schema().has_selectors;
-        let names = |declared: &[&str], selected| {
+        let names = |declared: &[&str], strength, selected| {
+            let has_selectors = self.schema().selectors.contains(&strength);
             let names = declared.iter().copied();
             let names = names.chain(has_selectors.then_some(selected));
             names.map(str::to_owned).collect()
         };
         let declared = property.fairness.unwrap_or_default();
         property.kind.is_liveness().then(|| FairKinds {
-            weak: names(declared.weak, "weakly fair action"),
-            strong: names(declared.strong, "strongly fair action"),
+            weak: names(declared.weak, Strength::Weak, "weakly fair action"),
+            strong: names(declared.strong, Strength::Strong, "strongly fair action"),
         })
     }
 

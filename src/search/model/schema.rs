@@ -10,6 +10,7 @@ use super::{
     is_comparison,
 };
 use crate::diagnostics::Diagnostics;
+use crate::fairness::Strength;
 use crate::omission::Omission;
 use crate::proof::Prover;
 use crate::restriction::Restriction;
@@ -51,8 +52,8 @@ pub struct Schema {
     pub bounds: Bounds,
     /// The number of steps within which safety properties must hold, if it is bounded. It is also in `bounds`.
     pub depth: Option<usize>,
-    /// Whether the check declares fairness through closures, such as those of `Check::weakly_fair`.
-    pub has_selectors: bool,
+    /// The strengths of the fairness that the check declares through closures, such as those of `Check::weakly_fair`.
+    pub selectors: Vec<Strength>,
     /// Whether the model was passed as a `Checkable`. Every action kind must then occur, and logs use its declared
     /// names.
     pub is_strict: bool,

@@ -716,7 +716,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         if !self.of.has_liveness {
             return (kind, None);
         }
-        let selected = if self.typed.schema.has_selectors {
+        let selected = if !self.typed.schema.selectors.is_empty() {
             self.selected(state, action, number)
         } else {
             Vec::new()
