@@ -11,13 +11,16 @@ use serde::Deserialize;
 
 use crate::copy;
 use crate::mutants::Mutant;
-use crate::systems::{self, BASE};
+use crate::systems::{self, BASE, Subject};
 use crate::write::{Written, write};
 
 const SWITCH: &str = include_str!("switch.rs");
 
 /// A constant overflow in one mutant must not fail the build of all.
 const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic)]\n";
+
+/// The loom tests compile a shell again, so their root needs the switches too.
+const LOOM_SWITCHES: &str = "#[path = \"../../../src/systems/base/mutant.rs\"]\nmod mutant;\n";
 
 const FEATURES: &str = "concord/cli,concord/nodes,concord/distributed";
 
@@ -137,7 +140,13 @@ pub(crate) fn models(
         let text = [LINTS, &text, switch_declaration(&library)].concat();
         changed.insert(library, text);
     }
-    changed.extend([switch_module(switches)]);
+    for Subject { name, .. } in systems::subjects(checked) {
+        let root = PathBuf::from_iter(["tests", name, "loom/main.rs"]);
+        let text = fs::read_to_string(folders.root.join(&root))?;
+        changed.insert(root, text + LOOM_SWITCHES);
+    }
+    // All crates depend on this number, so it should rarely change.
+    changed.extend([switch_module(switches.next_multiple_of(1 << 14))]);
     copy::copy(&folders.root, &folders.copy(), &changed)?;
     let features = Vec::from_iter(
         checked
@@ -153,11 +162,7 @@ pub(crate) fn models(
     ];
     arguments.push("--no-default-features");
     arguments.extend(features.iter().flat_map(|feature| ["--features", feature]));
-    let (has_built, lines) = cargo(folders, "fast-build", &arguments)?;
-    if !has_built {
-        bail!("the build failed\n{}", rendered(&errors(&lines)));
-    }
-    let mut programs = programs(lines);
+    let mut programs = fast_build(folders, &arguments)?;
     let mut program = |name| {
         programs
             .remove(name)
@@ -167,6 +172,24 @@ pub(crate) fn models(
         command: program("concord-models-command")?,
         plain: program("plain")?,
     })
+}
+
+/// Builds a subject's loom tests from the sources that [`models`] has written.
+pub(crate) fn loom(folders: &Folders, subject: &str) -> Result<PathBuf> {
+    let package = format!("concord-{subject}-loom");
+    let mut programs = fast_build(
+        folders,
+        &["build", "--quiet", "-p", &package, "--test", "loom"],
+    )?;
+    programs.remove("loom").context("cargo built no loom tests")
+}
+
+fn fast_build(folders: &Folders, arguments: &[&str]) -> Result<BTreeMap<String, PathBuf>> {
+    let (has_built, lines) = cargo(folders, "fast-build", arguments)?;
+    if !has_built {
+        bail!("the build failed\n{}", rendered(&errors(&lines)));
+    }
+    Ok(programs(lines))
 }
 
 /// Returns the keys in [`Built::tests`] of the programs that have tests of `judges`.

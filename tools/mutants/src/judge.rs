@@ -146,17 +146,11 @@ impl<'a> Judges<'a> {
         Ok(Judgement {
             outcome,
             finding,
-            is_reached: self.coverage(mutant) != (0, 0)
+            is_reached: self.models_reaching(mutant).next().is_some()
+                || self.tests.iter().any(|test| test.reached.contains(&mutant))
                 || self.variants_reaching(mutant).next().is_some(),
             seconds: started.elapsed().as_secs_f64(),
         })
-    }
-
-    /// Returns the numbers of models and of tests that execute the mutated code.
-    pub(crate) fn coverage(&self, mutant: usize) -> (usize, usize) {
-        let tests = self.tests.iter();
-        let tests = tests.filter(|test| test.reached.contains(&mutant));
-        (self.models_reaching(mutant).count(), tests.count())
     }
 
     fn models_reaching(&self, mutant: usize) -> impl Iterator<Item = &Model> {

@@ -3,10 +3,13 @@
 //! All mutants are compiled into one build, each behind a switch that an environment variable enables, so that a mutant
 //! takes seconds instead of a compilation. The terminology follows `cargo-mutants`.
 
+mod branches;
 mod bugs;
 mod build;
+mod commands;
 mod copy;
 mod equivalent;
+mod functions;
 mod judge;
 mod model;
 mod mutants;
@@ -24,14 +27,13 @@ mod write;
 
 use std::collections::BTreeSet;
 use std::env;
-use std::fs;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::thread;
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail, ensure};
 use clap::{Parser, ValueEnum};
 
 use bugs::Bugs;
@@ -63,12 +65,17 @@ struct Arguments {
     path: Vec<PathBuf>,
 
     /// Mutate the proved texts instead, and check that no mutant that fails natively is proved. Needs z3.
-    #[arg(long, conflicts_with_all = ["system", "coverage", "only", "list", "format"])]
+    #[arg(long, conflicts_with_all = ["system", "only", "list", "format"])]
     proofs: bool,
 
-    /// Check the patches in models/SUBJECT/bugs instead: the models that each one names must catch it.
-    #[arg(long, conflicts_with_all = ["proofs", "path", "count", "seed", "coverage", "format"])]
+    /// Check the patches in models/SUBJECT/bugs instead: the models that each one names must catch it. The lockstep
+    /// models must also call every public method of the plain types.
+    #[arg(long, conflicts_with_all = ["proofs", "path", "count", "seed", "format"])]
     bugs: bool,
+
+    /// Compare the branches that no search or loom test reaches with models/unreached.txt instead.
+    #[arg(long, conflicts_with_all = ["proofs", "bugs", "path", "count", "seed", "only", "list", "format"])]
+    branches: bool,
 
     /// With --bugs, leave out the harmless patches, each of which needs all models of its system.
     #[arg(long, requires = "bugs")]
@@ -81,10 +88,6 @@ struct Arguments {
     /// Seed of the sample; may be repeated, and all samples share one build.
     #[arg(long, default_values_t = [1])]
     seed: Vec<u64>,
-
-    /// Build every mutant, sampled or not, and write target/mutants/coverage.txt.
-    #[arg(long)]
-    coverage: bool,
 
     /// Evaluate only this mutant; may be repeated.
     #[arg(long, value_name = "ID")]
@@ -153,6 +156,15 @@ fn run(arguments: &Arguments) -> Result<bool> {
         bugs.list();
         return Ok(true);
     }
+    if arguments.branches {
+        let names = BTreeSet::from_iter(arguments.system.iter().map(|system| system.name));
+        let subjects = systems::subjects(&names);
+        ensure!(
+            !subjects.is_empty(),
+            "--branches measures only the five subjects"
+        );
+        return branches::check(&folders, &subjects, jobs);
+    }
     if arguments.proofs {
         return proofs::run(
             &folders,
@@ -203,12 +215,8 @@ fn draw(arguments: &Arguments, folders: &Folders) -> Result<Vec<Mutant>> {
                 mutants::draw(&mut all, *seed, arguments.count);
             }
         }
-        all.retain(|mutant| {
-            is_selected && arguments.coverage
-                || !mutant.seeds.is_empty()
-                || arguments.only.contains(&mutant.id)
-        });
-        // The order must not depend on the seeds, or a build for coverage could not be reused.
+        all.retain(|mutant| !mutant.seeds.is_empty() || arguments.only.contains(&mutant.id));
+        // The order must not depend on the seeds, or the build could not be reused.
         all.sort_by(|one, other| one.id.cmp(&other.id));
         all.sort_by_key(|mutant| (mutant.file.clone(), mutant.place.line, mutant.place.column));
         drawn.extend(all);
@@ -241,9 +249,7 @@ fn judge(
     let wanted: Vec<_> = (0..drawn.len())
         .filter(|number| is_wanted(&drawn[*number]))
         .collect();
-    let covered = drawn
-        .iter()
-        .filter(|mutant| arguments.coverage || is_wanted(mutant));
+    let covered = drawn.iter().filter(|mutant| is_wanted(mutant));
     let judges = covered.flat_map(|mutant| mutant.system.judges);
     let judges: BTreeSet<_> = judges.copied().collect();
 
@@ -254,17 +260,6 @@ fn judge(
     let judges = Judges::baseline(&judges, &built, folders, jobs)?;
     for test in &judges.slow {
         eprintln!("note: {test} takes long and is left out");
-    }
-    if arguments.coverage {
-        let mut text = "models tests mutant\n".to_owned();
-        for (number, mutant) in drawn.iter().enumerate() {
-            if !built.unviable.contains(&number) {
-                let (models, tests) = judges.coverage(number);
-                text += &format!("{models} {tests} {} {mutant}\n", mutant.id);
-            }
-        }
-        let file = folders.work.join("coverage.txt");
-        fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
     }
     let judgements = parallel::each(jobs, &wanted, |number| {
         let judgement = match built.unviable.contains(number) {

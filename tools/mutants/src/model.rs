@@ -133,6 +133,7 @@ impl Model {
                 .collect(),
             folders,
             mutant,
+            is_full: false,
             timeout: Duration::from_secs_f64(4.0 + 8.0 * self.seconds),
             stop: None,
         };

@@ -8,6 +8,8 @@ use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 use syn::{Attribute, BinOp, Expr, Item, Lit, Pat, Stmt, Type, UnOp};
 
+use crate::functions;
+
 /// A possible mutation and its location.
 #[derive(Clone, Debug)]
 pub(crate) struct Mutation {
@@ -69,34 +71,42 @@ pub(crate) fn constants(file: &syn::File) -> BTreeSet<String> {
 
 /// Returns every possible mutation of `file`, whose text is `source`.
 pub(crate) fn find(source: &str, file: &syn::File, constants: &BTreeSet<String>) -> Vec<Mutation> {
-    let mut finder = Finder {
-        source,
-        constants,
-        owner: None,
-        function: None,
-        places: Vec::new(),
-    };
-    finder.visit_file(file);
-    finder.places
+    let mut places = Vec::new();
+    functions::each(file, &mut |function| {
+        let mut finder = Finder {
+            source,
+            constants,
+            function: &function.name,
+            places: &mut places,
+        };
+        finder.visit_block(function.block);
+    });
+    places
 }
 
+/// Returns a range of the source for display, on one line and truncated.
+pub(crate) fn shown(source: &str, range: Range<usize>) -> String {
+    const MOST: usize = 60;
+    let words: Vec<_> = source[range].split_whitespace().collect();
+    let text = words.join(" ");
+    match text.char_indices().nth(MOST) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
+    }
+}
+
+/// Finds the mutations of one function.
 struct Finder<'a> {
     source: &'a str,
     constants: &'a BTreeSet<String>,
-    /// The type whose methods are visited.
-    owner: Option<String>,
-    /// The current function, or `None` outside functions and in const contexts.
-    function: Option<String>,
-    places: Vec<Mutation>,
+    function: &'a str,
+    places: &'a mut Vec<Mutation>,
 }
 
 impl Finder<'_> {
     fn add(&mut self, at: LineColumn, range: Range<usize>, change: String, form: Vec<Piece>) {
-        let Some(function) = &self.function else {
-            return;
-        };
         self.places.push(Mutation {
-            function: function.clone(),
+            function: self.function.to_owned(),
             change,
             line: at.line,
             column: at.column + 1,
@@ -105,15 +115,8 @@ impl Finder<'_> {
         });
     }
 
-    /// Returns a range of the source for display, on one line and truncated.
     fn shown(&self, range: Range<usize>) -> String {
-        const MOST: usize = 60;
-        let words: Vec<_> = self.source[range].split_whitespace().collect();
-        let text = words.join(" ");
-        match text.char_indices().nth(MOST) {
-            Some((end, _)) => format!("{}…", &text[..end]),
-            None => text,
-        }
+        shown(self.source, range)
     }
 
     /// Adds a mutation of the form `if switch { changed } else { original }`.
@@ -208,76 +211,11 @@ impl Finder<'_> {
         ];
         self.add(at.start(), range, change, form);
     }
-
-    fn within(&mut self, function: Option<String>, visit: impl FnOnce(&mut Self)) {
-        let outer = std::mem::replace(&mut self.function, function);
-        visit(self);
-        self.function = outer;
-    }
-
-    fn function(
-        &mut self,
-        attributes: &[Attribute],
-        signature: &syn::Signature,
-        block: &syn::Block,
-    ) {
-        if signature.constness.is_some() || is_test(attributes) {
-            return;
-        }
-        let name = match &self.owner {
-            Some(owner) => format!("{owner}::{}", signature.ident),
-            None => signature.ident.to_string(),
-        };
-        self.within(Some(name), |finder| finder.visit_block(block));
-    }
 }
 
 impl<'ast> Visit<'ast> for Finder<'_> {
-    fn visit_item(&mut self, item: &'ast Item) {
-        match item {
-            Item::Fn(item) => self.function(&item.attrs, &item.sig, &item.block),
-            Item::Impl(item) if is_for_people(item) => {}
-            Item::Impl(item) => {
-                let owner = match &*item.self_ty {
-                    Type::Path(path) => {
-                        path.path.segments.last().map(|last| last.ident.to_string())
-                    }
-                    _ => None,
-                };
-                let outer = std::mem::replace(&mut self.owner, owner);
-                visit::visit_item_impl(self, item);
-                self.owner = outer;
-            }
-            Item::Trait(item) => {
-                let owner = Some(item.ident.to_string());
-                let outer = std::mem::replace(&mut self.owner, owner);
-                visit::visit_item_trait(self, item);
-                self.owner = outer;
-            }
-            Item::Mod(item) if !is_test(&item.attrs) => visit::visit_item_mod(self, item),
-            Item::Macro(item) if item.mac.path.is_ident("provable") => {
-                if let Ok(module) = item.mac.parse_body::<syn::ItemMod>() {
-                    visit::visit_item_mod(self, &module);
-                }
-            }
-            // Constants, types and other macros have no run-time code to mutate.
-            _ => {}
-        }
-    }
-
-    fn visit_impl_item(&mut self, item: &'ast syn::ImplItem) {
-        if let syn::ImplItem::Fn(item) = item {
-            self.function(&item.attrs, &item.sig, &item.block);
-        }
-    }
-
-    fn visit_trait_item(&mut self, item: &'ast syn::TraitItem) {
-        if let syn::TraitItem::Fn(item) = item
-            && let Some(block) = &item.default
-        {
-            self.function(&item.attrs, &item.sig, block);
-        }
-    }
+    // A nested function gets a finder of its own.
+    fn visit_item(&mut self, _: &'ast Item) {}
 
     // Expressions in patterns and types are evaluated at compile time.
     fn visit_pat(&mut self, pattern: &'ast Pat) {
@@ -410,7 +348,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
     }
 }
 
-fn text(text: &str) -> Piece {
+pub(crate) fn text(text: &str) -> Piece {
     Piece::Text(text.to_owned())
 }
 
@@ -475,22 +413,4 @@ fn is_catch_all(pattern: &Pat) -> bool {
         }
         _ => false,
     }
-}
-
-fn is_test(attributes: &[Attribute]) -> bool {
-    attributes.iter().any(|attribute| match &attribute.meta {
-        syn::Meta::List(list) => {
-            list.path.is_ident("cfg") && list.tokens.to_string().contains("test")
-        }
-        meta => meta.path().is_ident("test"),
-    })
-}
-
-/// Returns whether `item` implements `Debug` or `Display`, which are not part of a core's behavior.
-fn is_for_people(item: &syn::ItemImpl) -> bool {
-    let name = item
-        .trait_
-        .as_ref()
-        .and_then(|(path, _)| path.segments.last());
-    name.is_some_and(|name| name.ident == "Debug" || name.ident == "Display")
 }

@@ -54,6 +54,8 @@ pub(crate) struct Program<'a> {
     pub(crate) folders: &'a Folders,
     /// The number of the enabled mutant, if any.
     pub(crate) mutant: Option<usize>,
+    /// Whether tests run at their full size.
+    pub(crate) is_full: bool,
     pub(crate) timeout: Duration,
     /// The program is killed once its output contains this text.
     pub(crate) stop: Option<&'static str>,
@@ -102,7 +104,7 @@ impl Program<'_> {
             .arg(self.file)
             .args(&self.arguments)
             .env("CONCORD_REACHED", &reached)
-            .env("CONCORD_FULL", "1")
+            .env("CONCORD_FULL", if self.is_full { "1" } else { "0" })
             .env("TMPDIR", scratch)
             // The first failure is enough.
             .env("PROPTEST_MAX_SHRINK_ITERS", "0")
@@ -174,6 +176,7 @@ mod tests {
             arguments: vec!["-c".to_owned(), script.to_owned()],
             folders: &folders,
             mutant: Some(7),
+            is_full: false,
             timeout: Duration::from_secs(1),
             stop: Some("FAILED"),
         };

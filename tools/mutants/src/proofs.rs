@@ -57,6 +57,7 @@ pub(crate) fn run(
             arguments,
             folders: &folders,
             mutant,
+            is_full: false,
             timeout: TIMEOUT,
             stop: None,
         }

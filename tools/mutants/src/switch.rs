@@ -1,5 +1,6 @@
 //! The run-time switches of the mutants. An environment variable enables one of them.
 
+use std::cell::Cell;
 use std::env;
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -33,6 +34,31 @@ fn first(number: usize) -> bool {
             .expect("the file of reached mutants can be written");
     }
     is_on
+}
+
+thread_local! {
+    /// The number of running [`Call`]s.
+    static DEPTH: Cell<usize> = const { Cell::new(0) };
+}
+
+/// A running call of a plain type's public method. It counts as reached unless another such method has made it.
+pub struct Call;
+
+impl Call {
+    #[inline]
+    pub fn begin(number: usize) -> Call {
+        if DEPTH.replace(DEPTH.get() + 1) == 0 {
+            is(number);
+        }
+        Call
+    }
+}
+
+impl Drop for Call {
+    #[inline]
+    fn drop(&mut self) {
+        DEPTH.set(DEPTH.get() - 1);
+    }
 }
 
 pub use is as is_mutant;

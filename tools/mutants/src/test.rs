@@ -133,6 +133,7 @@ fn run(
         arguments,
         folders,
         mutant,
+        is_full: true,
         timeout: Duration::from_secs_f64(timeout),
         stop: Some(FAILED),
     };

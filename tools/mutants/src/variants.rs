@@ -63,6 +63,7 @@ impl Variants {
             arguments: arguments.map(str::to_owned).into(),
             folders,
             mutant,
+            is_full: false,
             // A variant that escapes searches its whole space.
             timeout: Duration::from_secs_f64(20.0 + 8.0 * self.seconds),
             stop: None,

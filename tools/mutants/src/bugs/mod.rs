@@ -3,28 +3,23 @@
 //! One build has all patches, each behind the switch of a mutant.
 
 mod edits;
+mod methods;
 mod patch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use serde_json::Value;
 
 use crate::build::{self, Folders};
+use crate::commands::{Commands, Failure};
 use crate::parallel;
-use crate::process::{End, Ended, Program};
-use crate::systems::System;
+use crate::systems::{self, System};
 use edits::Edits;
-use patch::{CAUGHT_BY, Failure, Patch};
-
-/// The limit of one check, because a bug can make a state space infinite.
-const TIMEOUT: Duration = Duration::from_secs(600);
-/// The last part of a plain model's name.
-const PLAIN: &str = "/plain";
+use methods::Methods;
+use patch::{CAUGHT_BY, Patch};
 
 /// The patches of some systems. A patch's number is its index.
 pub(crate) struct Bugs<'a> {
@@ -71,14 +66,17 @@ impl<'a> Bugs<'a> {
         }
     }
 
-    /// Checks each selected patch, and returns whether all have the results that their headers state.
+    /// Checks each selected patch. Returns whether all have the results that their headers state, and whether every
+    /// method of the systems' plain types is searched.
     pub(crate) fn check(&self, jobs: NonZeroUsize) -> Result<bool> {
-        let sources = patched_sources(&self.folders.root, &self.patches)?;
+        let root = &self.folders.root;
+        let mut sources = patched_sources(root, &self.patches)?;
         let systems = BTreeSet::from_iter(self.patches.iter().map(|patch| patch.system));
-        let checker = Checker {
-            folders: self.folders,
-            programs: build::models(self.folders, &systems, sources, self.patches.len())?,
-        };
+        let subjects = systems::subjects(&systems);
+        let methods = Methods::instrument(root, &subjects, &mut sources, self.patches.len())?;
+        let programs = build::models(self.folders, &systems, sources, methods.end())?;
+        let checker = Checker(Commands::new(self.folders, programs));
+        let are_methods_searched = methods.check(&checker.0, &subjects, jobs)?;
         checker.require_pass_without_patches(
             self.selected.iter().map(|number| &self.patches[*number]),
             jobs,
@@ -96,7 +94,7 @@ impl<'a> Bugs<'a> {
             "{passed} of {} patches have the expected result",
             results.len()
         );
-        Ok(passed == results.len())
+        Ok(passed == results.len() && are_methods_searched)
     }
 }
 
@@ -114,11 +112,8 @@ fn patched_sources(root: &Path, patches: &[Patch]) -> Result<BTreeMap<PathBuf, S
     edits.apply()
 }
 
-/// The commands behind `cargo concord` and `cargo plain`, built with all patches.
-struct Checker<'a> {
-    folders: &'a Folders,
-    programs: build::Models,
-}
+/// The commands, built with all patches.
+struct Checker<'a>(Commands<'a>);
 
 impl Checker<'_> {
     /// A patch that changes the code while it is off would let every bug count as caught.
@@ -134,7 +129,7 @@ impl Checker<'_> {
         );
         models.sort();
         models.dedup();
-        let failures = parallel::each(jobs, &models, |model| self.failures(model, None, &[]))?;
+        let failures = parallel::each(jobs, &models, |model| self.0.failures(model, None, &[]))?;
         if let Some(failure) = failures.concat().first() {
             bail!("`{failure}` fails although all patches are off");
         }
@@ -144,8 +139,12 @@ impl Checker<'_> {
     /// Says how the result of a patch differs from its header.
     fn complaint(&self, patch: &Patch, number: usize) -> Result<Option<String>> {
         let expected = patch.failures();
+        // `stats` has neither a plain model nor a shell.
+        let is_subject = patch.system != "stats";
+        let mut targets = vec![patch.system.to_owned()];
+        targets.extend(is_subject.then(|| Commands::plain(patch.system)));
         if patch.is_harmless() {
-            let failures = self.first_failures(patch.system, number, &["--no-comparisons"])?;
+            let failures = self.first_failures(&targets, number, &["--no-comparisons"])?;
             return Ok(failures
                 .first()
                 .map(|failure| format!("BLAMED by {failure}")));
@@ -157,8 +156,9 @@ impl Checker<'_> {
         if is_confirmed {
             return Ok(None);
         }
+        targets.extend(is_subject.then(|| Commands::loom(patch.system)));
         Ok(Some(
-            match self.first_failures(patch.system, number, &[])?.first() {
+            match self.first_failures(&targets, number, &[])?.first() {
                 Some(failure) => format!("its header should say `{CAUGHT_BY}{failure}`"),
                 None => "MISSED".to_owned(),
             },
@@ -166,7 +166,9 @@ impl Checker<'_> {
     }
 
     fn confirms(&self, expected: &Failure, number: usize) -> Result<bool> {
-        let first = self.failures(&expected.model, Some(number), &["--fail-fast"])?;
+        let first = self
+            .0
+            .failures(&expected.model, Some(number), &["--fail-fast"])?;
         if first.is_empty() {
             return Ok(false);
         }
@@ -174,93 +176,32 @@ impl Checker<'_> {
         Ok(expected.property.is_none()
             || first.contains(expected)
             || self
+                .0
                 .failures(&expected.model, Some(number), &[])?
                 .contains(expected))
     }
 
-    /// Returns the failures of a system's first model that has any. Searches precede walks, and the plain model is last.
-    fn first_failures(&self, system: &str, number: usize, flags: &[&str]) -> Result<Vec<Failure>> {
-        let failures = self.failures(system, Some(number), &[&["--fail-fast"], flags].concat())?;
-        // `stats` has no plain model.
-        if !failures.is_empty() || system == "stats" {
-            return Ok(failures);
-        }
-        self.failures(&format!("{system}{PLAIN}"), Some(number), &[])
-    }
-
-    /// Checks a correct model, or all those of a system.
-    fn failures(
+    /// Returns the failures of the first of these targets that has any. Within a system, searches precede walks.
+    fn first_failures(
         &self,
-        target: &str,
-        mutant: Option<usize>,
+        targets: &[String],
+        number: usize,
         flags: &[&str],
     ) -> Result<Vec<Failure>> {
-        if let Some(subject) = target.strip_suffix(PLAIN) {
-            let ended = self.run(&self.programs.plain, &[subject], mutant)?;
-            let failure = Failure {
-                model: target.to_owned(),
-                property: None,
-            };
-            return Ok(Vec::from_iter(
-                (ended.end == End::Code(1)).then_some(failure),
-            ));
+        for target in targets {
+            let failures =
+                self.0
+                    .failures(target, Some(number), &[&["--fail-fast"], flags].concat())?;
+            if !failures.is_empty() {
+                return Ok(failures);
+            }
         }
-        let check = [
-            "check",
-            target,
-            "--no-faults",
-            "--threads=1",
-            "--format=json",
-        ];
-        let ended = self.run(&self.programs.command, &[&check, flags].concat(), mutant)?;
-        let Ok(report) = serde_json::from_str(&ended.output) else {
-            bail!(
-                "the check of {target} has no report: {:?}\n{}",
-                ended.end,
-                ended.errors
-            );
-        };
-        Ok(failures(&report))
+        Ok(Vec::new())
     }
-
-    fn run(&self, file: &Path, arguments: &[&str], mutant: Option<usize>) -> Result<Ended> {
-        let program = Program {
-            file,
-            arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
-            folders: self.folders,
-            mutant,
-            timeout: TIMEOUT,
-            stop: None,
-        };
-        program.run()
-    }
-}
-
-/// Returns the failures in a `concord.check/1` document. An inconclusive check has none.
-fn failures(report: &Value) -> Vec<Failure> {
-    let text = |value: &Value| value.as_str().map(str::to_owned);
-    // A failed check ends with the run that has failed, because it has one model or stops there.
-    let run = report["runs"].as_array().and_then(|runs| runs.last());
-    let Some(run) = run.filter(|_| report["verdict"] == "fail") else {
-        return Vec::new();
-    };
-    let failure = |property| Failure {
-        model: text(&run["model"]).unwrap_or_default(),
-        property,
-    };
-    let properties = run["properties"].as_array().into_iter().flatten();
-    let violated = properties.filter(|property| property["verdict"] == "violated");
-    let mut failures = Vec::from_iter(violated.map(|property| failure(text(&property["name"]))));
-    if failures.is_empty() {
-        failures.push(failure(None));
-    }
-    failures
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
     use crate::build::workspace;
 
@@ -279,18 +220,5 @@ mod tests {
             );
         }
         Ok(())
-    }
-
-    #[test]
-    fn only_a_failed_check_catches_a_bug() {
-        let found = |verdict, property| {
-            let run = json!({"model": "a/b", "properties": [{"name": "p", "verdict": property}]});
-            let failures = failures(&json!({"verdict": verdict, "runs": [run]}));
-            Vec::from_iter(failures.iter().map(Failure::to_string))
-        };
-        assert_eq!(found("fail", "violated"), ["a/b p"]);
-        assert_eq!(found("fail", "unreached"), ["a/b"]);
-        assert_eq!(found("inconclusive", "unknown"), [""; 0]);
-        assert_eq!(found("pass", "holds"), [""; 0]);
     }
 }

@@ -1,11 +1,11 @@
 //! Reads the patches, whose headers say what the check must report.
 
-use std::fmt::{self, Display};
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 
+use crate::commands::Failure;
 use crate::systems::{SYSTEMS, System, models_folder};
 
 /// The condition in a patch that is true while its change is switched on.
@@ -19,22 +19,6 @@ pub(super) struct Patch {
     /// The name, as `system/file_stem`.
     pub(super) name: String,
     text: String,
-}
-
-/// A model that fails, with the property that it violates. There is none if it panics or misses a witness.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Failure {
-    pub(super) model: String,
-    pub(super) property: Option<String>,
-}
-
-impl Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.model)?;
-        self.property
-            .iter()
-            .try_for_each(|name| write!(f, " {name}"))
-    }
 }
 
 impl Patch {
