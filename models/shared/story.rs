@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::fmt::Display;
 
 use concord_search::model::{Checkable, Mark, MarkKind};
+use concord_search::panics::catch_panic;
 use stateright::Model;
 
 /// The sender, the receiver and the label of a message.
@@ -26,6 +27,7 @@ pub(crate) enum Event {
     Sent(Message),
     Ended(MarkKind, Message),
     Outcome(String),
+    Inner(String),
     /// The description of a violation, with the property's name if a step (not a predicate) has detected it.
     Violation(Option<&'static str>, String),
 }
@@ -101,6 +103,11 @@ pub fn outcome(clause: &dyn Display) {
     report(Topic::Story, &|| Event::Outcome(clause.to_string()));
 }
 
+/// Reports the next of the steps within a step that runs a whole exchange. Call it first, because that step may fail.
+pub fn inner(text: impl Fn() -> String) {
+    report(Topic::Story, &|| Event::Inner(untold(&text)));
+}
+
 /// Runs code whose events are not part of the execution, such as an oracle's trial on a copy. Its violations still count.
 pub fn untold<T>(run: impl FnOnce() -> T) -> T {
     let _outer = is_told().then(|| Outer(COLLECTION.take()));
@@ -123,6 +130,34 @@ pub(crate) fn collect<T>(topic: Topic, run: impl FnOnce() -> T) -> Vec<Event> {
     COLLECTION.take().map_or_default(|(_, events)| events)
 }
 
+/// The description of one step.
+#[derive(Default)]
+pub(crate) struct Told {
+    outcomes: Vec<String>,
+    /// The [`inner`] steps.
+    pub(crate) inner: Vec<String>,
+}
+
+impl Told {
+    /// Takes a step and describes it. A step that panics is described up to its panic, which the search reports.
+    pub(crate) fn of<T>(step: impl FnOnce() -> T) -> Self {
+        let mut told = Told::default();
+        for event in collect(Topic::Story, || catch_panic(step)) {
+            match event {
+                Event::Outcome(clause) => told.outcomes.push(clause),
+                Event::Inner(text) => told.inner.push(text),
+                _ => {}
+            }
+        }
+        told
+    }
+
+    /// Returns the text of the step's action, followed by its [outcomes](outcome).
+    pub(crate) fn text(&self, action: String) -> String {
+        [&[action], &*self.outcomes].concat().join(", ")
+    }
+}
+
 /// Returns `text` or else the action's own text, followed by the [outcomes](outcome) that it has in this state.
 pub fn step_text<M: Checkable>(
     model: &M,
@@ -130,13 +165,8 @@ pub fn step_text<M: Checkable>(
     action: &M::Action,
     text: Option<String>,
 ) -> String {
-    let mut clauses = vec![text.unwrap_or_else(|| model.describe(action))];
-    for event in collect(Topic::Story, || model.next_state(state, action.clone())) {
-        if let Event::Outcome(clause) = event {
-            clauses.push(clause);
-        }
-    }
-    clauses.join(", ")
+    let told = Told::of(|| model.next_state(state, action.clone()));
+    told.text(text.unwrap_or_else(|| model.describe(action)))
 }
 
 /// Implements [`Checkable::marks`].
@@ -172,7 +202,7 @@ fn draw(steps: Vec<Vec<Event>>) -> Vec<Vec<Mark>> {
                     };
                     marks.push(message.mark(kind).sent(sent));
                 }
-                Event::Outcome(_) | Event::Violation(..) => {}
+                Event::Outcome(_) | Event::Inner(_) | Event::Violation(..) => {}
             }
         }
         // One commit is several writes to the simulated disk.

@@ -533,6 +533,12 @@ impl Cluster {
                 .connection
                 .map_or(self.min_window, |connection| connection.window()),
         };
+        if arrows == Arrows::Contents {
+            story::inner(|| {
+                let [from, to] = [link.sender(packet), receiver].map(host_name);
+                format!("{to} receives {from}'s {}", packet.text(&self.ledger))
+            });
+        }
         let (outcome, answer) = self.run(receiver, |host, ledger| {
             let (outcome, answer) = host.running().receive(ledger, packet, window, witnessed)?;
             if arrows == Arrows::Contents

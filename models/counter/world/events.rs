@@ -8,10 +8,11 @@ use std::fmt::Display;
 use concord_model_harness::story;
 use concord_search::model::MarkKind;
 
-use super::Cluster;
+use super::action::Action;
 use super::deployment::NAMES;
 use super::node::Node;
 use super::properties::Outcome;
+use super::{Cluster, view};
 
 /// The record of the step that is being reported. Each set has a bit for each node or lane.
 #[derive(Clone, Default)]
@@ -44,6 +45,11 @@ impl Cluster {
         if !self.told.is_exchange {
             story::outcome(clause);
         }
+    }
+
+    /// Reports the next step within an exchange.
+    pub(super) fn tell_inner(&self, action: Action) {
+        story::inner(|| view::describe(self, action).unwrap_or_else(|| action.to_string()));
     }
 
     /// Makes sure that the step has an event at this node, if it runs.

@@ -406,6 +406,7 @@ impl Cluster {
             rounds.count();
             for index in lanes.clone() {
                 if let Some(step) = self.lanes[index].next_step() {
+                    self.tell_inner(Action::Link(self.lanes[index].route, step));
                     self.step_link(index, step, witnessed)?;
                 }
             }

@@ -185,6 +185,7 @@ impl Cluster {
         let mut steps = Rounds::at_most(MAX_STEPS, "the protocol");
         while let Some(step) = self.default_step() {
             steps.count();
+            self.tell_inner(step);
             self.take(step, witnessed)?;
         }
         self.settle(witnessed)

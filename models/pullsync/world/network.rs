@@ -1,6 +1,7 @@
 //! Connections and their streams. Each stream delivers in order, and different streams overtake each other.
 
 use concord_checker::cluster::letter;
+use concord_model_harness::story;
 use concord_model_harness::world::{Violation, Witnessed, require};
 use concord_pullsync::error::Reason;
 use concord_pullsync::message::Protocol;
@@ -332,6 +333,7 @@ impl Cluster {
                 if !packet.is_bookkeeping() {
                     packet.tell(MarkKind::Message, from, to);
                 }
+                story::inner(|| packet.arrival(from, to));
                 self.deliver(from, to, packet, witnessed)?;
             }
         }

@@ -80,6 +80,17 @@ pub(super) fn show_stream(stream: u32, node: u8) -> String {
     format!("stream {direction} {peer} ({})", lane(stream))
 }
 
+impl Packet {
+    /// Describes the step in which this packet arrives.
+    pub(super) fn arrival(&self, from: u8, to: u8) -> String {
+        let (from, to) = (letter(from), letter(to));
+        match self {
+            Packet::Open(_) => format!("{from} opens a stream to {to} ({})", self.lane()),
+            _ => format!("{to} receives {from}'s {}", self.label()),
+        }
+    }
+}
+
 impl Cluster {
     /// Describes an action with the chunks, the packet or the stream that it concerns in this state.
     pub(super) fn describe_action(&self, action: Action) -> Option<String> {
@@ -92,10 +103,7 @@ impl Cluster {
         let (name, peer) = (letter(node), letter(peer));
         Some(match action {
             Action::Call(_, call) => format!("{name} {}", self.describe_call(node, call)?),
-            Action::Deliver(.., lane) => match oldest(lane)? {
-                Packet::Open(_) => format!("{name} opens a stream to {peer} ({lane})"),
-                packet => format!("{peer} receives {name}'s {}", packet.label()),
-            },
+            Action::Deliver(from, to, lane) => oldest(lane)?.arrival(from, to),
             Action::Timeout(.., lane) => match oldest(lane)? {
                 Packet::Open(_) => {
                     format!("{name} times out while it opens a stream to {peer} ({lane})")

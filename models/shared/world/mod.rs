@@ -5,6 +5,7 @@
 
 mod model;
 pub mod preset;
+mod script;
 pub mod sequences;
 mod step;
 pub mod walks;

@@ -5,7 +5,9 @@ use std::fmt::{self, Debug};
 
 use concord_checker::Check;
 use concord_checker::extension::CheckExtension as _;
-use concord_search::model::{self, Bound, Bounds, Checkable, Claim, Lane, Mark, ModelExtension};
+use concord_search::model::{
+    self, Bound, Bounds, Checkable, Claim, Lane, Mark, ModelExtension, Scripted,
+};
 use concord_search::restriction::Restriction;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
@@ -15,12 +17,17 @@ use super::preset::Progress;
 use super::step::Step;
 use super::{Requirement, Setup, Violation, Witnessed, World};
 use crate::comparisons::Agreement;
-use crate::story;
+use crate::story::{self, Told};
 use crate::view::{Events, Observable, Reader, View};
 
 /// Decides where a world starts, and which of its actions can follow.
 pub(super) trait Schedule<W: World>: Send + Sync {
     fn initial(&self, setup: &Setup) -> Vec<State<W>>;
+
+    /// Implements [`ModelExtension::script`].
+    fn script(&self, _: &Setup, _initial: &State<W>) -> Vec<Scripted> {
+        Vec::new()
+    }
 
     fn actions(&self, setup: &Setup, state: &State<W>, actions: &mut Vec<W::Action>);
 
@@ -286,6 +293,14 @@ impl<W: World> ModelExtension<Self> for Explored<W> {
             choices: Vec::from_iter(first.parts().chain(second.choices().iter().cloned())),
             action: second.action().clone(),
         })
+    }
+
+    fn script(&self, initial: &State<W>) -> Vec<Scripted> {
+        self.schedule.script(&self.setup, initial)
+    }
+
+    fn inner_steps(&self, state: &State<W>, step: &Step<W::Action>) -> Vec<String> {
+        Told::of(|| self.next_state(state, step.clone())).inner
     }
 }
 

@@ -12,8 +12,11 @@ use std::sync::Arc;
 
 use concord_checker::Check;
 use concord_checker::registry::{Budget, Precompiled, Variant, VariantOf};
+use concord_search::model::Scripted;
 
 use super::model::{Explored, Schedule, State};
+use super::script;
+pub use super::script::Script;
 use super::{Requirement, Setup, Size, Values, World};
 use crate::view::Observable;
 
@@ -26,7 +29,7 @@ const PREEMPTIONS: usize = 3;
 const MAX_BUDGETS: usize = 28;
 
 /// The number of protocol steps in a row from which an exchange counts as endless.
-const MAX_STEPS: u16 = 400;
+pub(super) const MAX_STEPS: u16 = 400;
 
 /// The name of a budget of faults, with the kinds that spend it.
 type FaultBudget = (&'static str, &'static [&'static str]);
@@ -195,6 +198,18 @@ impl<W: Searched> Preset<W> {
             })
     }
 
+    /// Runs the script in one of the world's configurations, and returns the state in which the search begins.
+    fn begin(&self, setup: &Setup, world: W, log: Option<&mut Vec<script::Taken>>) -> State<W> {
+        let mut state = State::new(world);
+        (self.script)(&mut Script::new(setup, &mut state, log));
+        // Only the search counts as reaching a witness.
+        state.witnessed.0.clear();
+        for (budget, name) in self.budgets() {
+            state.progress.left[budget] = setup.size(name);
+        }
+        state
+    }
+
     fn limits_preemptions(&self) -> bool {
         self.bounds
             .iter()
@@ -235,7 +250,7 @@ impl Setup {
     }
 }
 
-fn default_step<W: Searched>(world: &W, is_coarse: bool) -> Option<W::Action> {
+pub(super) fn default_step<W: Searched>(world: &W, is_coarse: bool) -> Option<W::Action> {
     let mut steps = Vec::new();
     world.protocol(is_coarse, &mut steps);
     steps.into_iter().next()
@@ -243,49 +258,6 @@ fn default_step<W: Searched>(world: &W, is_coarse: bool) -> Option<W::Action> {
 
 fn is_quiet(world: &impl Searched) -> bool {
     default_step(world, true).is_none()
-}
-
-/// The steps that precede a search. After a violation, they do nothing.
-pub struct Script<'a, W> {
-    pub setup: &'a Setup,
-    state: &'a mut State<W>,
-}
-
-impl<W: Searched> Script<'_, W> {
-    /// Returns the world after the steps so far.
-    pub fn world(&self) -> &W {
-        &self.state.world
-    }
-
-    /// Takes an enabled action.
-    pub fn take(&mut self, action: W::Action) {
-        if !self.state.has_ended() {
-            self.state.step(self.setup, action);
-        }
-    }
-
-    /// Takes an action that the state may not allow.
-    ///
-    /// # Panics
-    /// If it is not enabled, because the search would start from another state than its restriction says.
-    pub fn take_checked(&mut self, action: W::Action, is_enabled: bool) {
-        assert!(
-            is_enabled || self.state.has_ended(),
-            "the script that precedes the search cannot take the step: {action}"
-        );
-        self.take(action);
-    }
-
-    /// Runs the protocol in its default order until the system is quiet.
-    pub fn settle(&mut self) {
-        // If the exchange is endless, the search goes on with it and reports that.
-        for _ in 0..MAX_STEPS {
-            match default_step(self.world(), true) {
-                Some(action) if !self.state.has_ended() => self.take(action),
-                _ => break,
-            }
-        }
-    }
 }
 
 /// The part of a state that limits a preset's executions.
@@ -344,16 +316,18 @@ impl Hash for Steps {
 
 impl<W: Searched> Schedule<W> for Arc<Preset<W>> {
     fn initial(&self, setup: &Setup) -> Vec<State<W>> {
-        let mut states = Vec::from_iter(W::start(setup).into_iter().map(State::new));
-        for state in &mut states {
-            (self.script)(&mut Script { setup, state });
-            // Only the search counts as reaching a witness.
-            state.witnessed.0.clear();
-            for (budget, name) in self.budgets() {
-                state.progress.left[budget] = setup.size(name);
+        let states = W::start(setup).into_iter();
+        states.map(|world| self.begin(setup, world, None)).collect()
+    }
+
+    fn script(&self, setup: &Setup, initial: &State<W>) -> Vec<Scripted> {
+        for world in W::start(setup) {
+            let mut steps = Vec::new();
+            if self.begin(setup, world, Some(&mut steps)) == *initial {
+                return script::folded(&steps);
             }
         }
-        states
+        Vec::new()
     }
 
     fn actions(&self, _: &Setup, state: &State<W>, actions: &mut Vec<W::Action>) {

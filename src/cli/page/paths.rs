@@ -79,6 +79,12 @@ fn path(
             // The script replaces this table with the effects of the selected step.
             div .selected { (views::table(&explanation.views, steps.len())) }
         }
+        @if !explanation.script.is_empty() {
+            details {
+                summary { "The steps before the search" }
+                ul { @for step in &explanation.script { li { (step.text) (inner_steps(&step.inner)) } } }
+            }
+        }
         // `to_svg` escapes the model's texts.
         figure .drawing tabindex="0" aria-label="Sequence diagram" { (Html::from_already_escaped(sequence.embedded().to_svg())) }
         details .steps {
@@ -97,6 +103,7 @@ fn path(
                         @if let Some(explained) = explanation.steps.get(at) { (explained.time_suffix()) }
                         @if starts_cycle { " " span .bad { "↻ the cycle starts here" } }
                         @if let Some(end) = end(found, at, steps.len()) { " " span .bad { (end) } }
+                        @if let Some(explained) = explanation.steps.get(at) { (inner_steps(&explained.inner)) }
                         (views::table(&explanation.views, at + 1))
                         ul .changes {
                             @for change in changes { li { (change) } }
@@ -110,6 +117,18 @@ fn path(
             }
         }
         @if has_cause { (conclusion) }
+    }
+}
+
+/// Renders the steps within a step, folded.
+fn inner_steps(inner: &[String]) -> Html {
+    html! {
+        @if !inner.is_empty() {
+            details {
+                summary { (counted(inner.len(), "step")) }
+                ul { @for text in inner { li { (text) } } }
+            }
+        }
     }
 }
 

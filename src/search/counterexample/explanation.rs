@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::format::{Counterexample, SCHEMA};
 use crate::limits::Provisional;
-use crate::model::{Lane, Mark, MarkKind};
+use crate::model::{Lane, Mark, MarkKind, Scripted};
 use crate::readable::{self, Selection};
 
 /// The data needed to display a path: the violated property, the participants, and the effect of each step.
@@ -26,6 +26,9 @@ pub struct Explanation {
     pub id: Option<String>,
     /// The participants, in the order of the sequence diagram.
     pub lanes: Vec<Lane>,
+    /// The steps that have led to the initial state.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub script: Vec<Scripted>,
     /// The initial state as a [`readable`] value.
     pub start: Value,
     pub steps: Vec<Explained>,
@@ -54,6 +57,9 @@ pub struct Explained {
     nulls: Vec<Vec<String>>,
     /// The step's arrows and symbols in a sequence diagram.
     pub marks: Vec<Mark>,
+    /// The steps within this one, if it runs a whole exchange.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inner: Vec<String>,
     /// The time of the step in nanoseconds since the first node has started, if the path depends on time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<u64>,
@@ -73,6 +79,7 @@ impl Explained {
     pub(super) fn new(before: &Value, after: &Value, marks: Vec<Mark>) -> Self {
         let change = readable::patch(before, after);
         Explained {
+            inner: Vec::new(),
             time: None,
             nulls: readable::nulls(&change, after),
             change,
@@ -141,6 +148,7 @@ impl Selection<'_> {
         let states = Vec::from_iter(states.iter().map(select));
         let steps = explanation.steps.iter().zip(states.windows(2));
         let steps = steps.map(|(step, pair)| Explained {
+            inner: step.inner.clone(),
             time: step.time,
             new_text: step.new_text.clone(),
             ..Explained::new(&pair[0], &pair[1], step.marks.clone())

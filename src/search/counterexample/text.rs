@@ -16,13 +16,16 @@ const MAX_START: usize = 100;
 /// Maximum number of lines about the final state with [`States::Changes`].
 const MAX_FINAL_LINES: usize = 16;
 
+/// Maximum number of the steps within a step, except with [`States::Full`].
+const MAX_INNER_STEPS: usize = 16;
+
 /// The level of detail of the states in a counterexample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum States {
     /// Prints only the changes that each step makes to the state.
     #[default]
     Changes,
-    /// Prints the whole state after each step, and every message in full.
+    /// Prints the whole state after each step, every message in full, and the steps within each exchange.
     Full,
     /// Prints the steps without states.
     None,
@@ -46,6 +49,10 @@ pub enum Line {
     Conclusion(String),
     /// A summary in place of several steps of a walk, in which periodic timers fire without visible output.
     Ticks(String),
+    /// A step of [`Explanation::script`].
+    Scripted(String),
+    /// A step within the preceding one.
+    Inner(String),
 }
 
 impl Display for Line {
@@ -66,6 +73,8 @@ impl Display for Line {
             Line::Then(text) => write!(f, "       {text}"),
             Line::Conclusion(text) => write!(f, "    {text}"),
             Line::Ticks(text) => write!(f, "    …  {text}"),
+            Line::Scripted(text) => write!(f, "    ·  {text}"),
+            Line::Inner(text) => write!(f, "       › {text}"),
         }
     }
 }
@@ -140,7 +149,8 @@ pub fn tell_path(
     };
     let violating = violates.map(|property| format!(", violating {property}"));
     let violating = violating.as_deref().unwrap_or_default();
-    let mut lines: Vec<Line> = state_at(0).collect();
+    let mut lines = explanation.map_or_default(|it| script(it, states));
+    lines.extend(state_at(0));
     let foldable = explanation.filter(|_| found.is_simulated() && states != States::Full);
     let is_tick = foldable.map_or_else(Vec::new, |explanation| ticks::find(found, explanation));
     let mut folded = 0..0;
@@ -171,6 +181,10 @@ pub fn tell_path(
             text: readable::visible(&abbreviations.apply(executed.unwrap_or(&step.text))) + &time,
             violates: violates.filter(|_| is_last).map(str::to_owned),
         });
+        if let Some(explained) = explained {
+            let is_final = at + 1 == found.steps.len();
+            lines.extend(inner_steps(&explained.inner, is_final, states));
+        }
         lines.extend(state_at(at + 1));
     }
     if violates.is_none() {
@@ -191,6 +205,32 @@ pub fn tell_path(
         lines.extend(final_state(explanation, found.kind.is_liveness()));
     }
     lines
+}
+
+/// Renders the steps that have led to the initial state.
+fn script(explanation: &Explanation, states: States) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for (at, step) in explanation.script.iter().enumerate() {
+        let is_final = explanation.steps.is_empty() && at + 1 == explanation.script.len();
+        lines.push(Line::Scripted(readable::visible(&step.text)));
+        lines.extend(inner_steps(&step.inner, is_final, states));
+    }
+    lines
+}
+
+/// Renders the steps within a step. By default, only the path's final step is opened, because the violation lies in it.
+fn inner_steps(inner: &[String], is_final: bool, states: States) -> Vec<Line> {
+    let hidden = match states {
+        States::Full => 0,
+        _ if is_final => inner.len().saturating_sub(MAX_INNER_STEPS),
+        _ => return Vec::new(),
+    };
+    let earlier = (hidden > 0).then(|| {
+        let steps = readable::counted(hidden, "earlier step");
+        format!("{steps} (`--states full` shows all)")
+    });
+    let shown = inner[hidden..].iter().map(|text| readable::visible(text));
+    earlier.into_iter().chain(shown).map(Line::Inner).collect()
 }
 
 /// Renders the top-level fields that the last step changed, because the error may be in a part that it left unchanged.

@@ -123,6 +123,9 @@ pub fn explain(model: &Description<'_>, path: &Path) -> Explanation {
     let pairs = states.windows(2).zip(marks);
     let steps = pairs.map(|(pair, marks)| Explained::new(&pair[0], &pair[1], marks));
     let mut steps: Vec<_> = steps.collect();
+    for ((step, state), action) in steps.iter_mut().zip(&path.states).zip(&path.actions) {
+        step.inner = model.inner_steps(state, action);
+    }
     let timed = steps
         .iter_mut()
         .zip(&path.actions)
@@ -138,6 +141,7 @@ pub fn explain(model: &Description<'_>, path: &Path) -> Explanation {
         lanes,
         views,
         steps,
+        script: model.script(&path.states[0]),
         start: states.into_iter().next().unwrap_or_default(),
         conclusion: model.conclusion(&path.states, &path.actions),
         ..Explanation::default()

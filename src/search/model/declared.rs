@@ -13,7 +13,7 @@ use super::erased::AnyValue;
 use super::logged::{self, Candidates, Request};
 use super::{
     Action, Bound, Bounds, Checkable, Claim, Condition, Deepening, Lane, Mark, ModelExtension as _,
-    Predicate,
+    Predicate, Scripted,
 };
 use crate::digest::{Sets, digest_erased, to_json};
 use crate::fairness::Instance;
@@ -144,6 +144,8 @@ pub trait Declared {
     fn deepening(&self) -> Vec<Deepening>;
     fn omissions(&self) -> Vec<Omission>;
     fn times(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<Duration>;
+    fn script(&self, initial: &dyn AnyValue) -> Vec<Scripted>;
+    fn inner_steps(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Vec<String>;
     fn spurious(
         &self,
         property: &str,
@@ -297,6 +299,14 @@ impl<M: Checkable> Declared for M {
 
     fn times(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<Duration> {
         self.extension().times(&cloned(states), &cloned(actions))
+    }
+
+    fn script(&self, initial: &dyn AnyValue) -> Vec<Scripted> {
+        self.extension().script(initial.get())
+    }
+
+    fn inner_steps(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Vec<String> {
+        self.extension().inner_steps(state.get(), action.get())
     }
 
     fn spurious(

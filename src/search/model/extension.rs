@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::logged::{Candidates, Request};
-use super::{Checkable, Deepening, Predicate, Restore, Tabling, Wanted};
+use super::{Checkable, Deepening, Predicate, Restore, Scripted, Tabling, Wanted};
 use crate::identifier::Identifier;
 use crate::omission::Omission;
 
@@ -81,6 +81,17 @@ pub trait ModelExtension<M: Checkable> {
 
     /// Returns the time of each step of a path, or nothing if the path does not depend on time.
     fn times(&self, _states: &[M::State], _actions: &[M::Action]) -> Vec<Duration> {
+        Vec::new()
+    }
+
+    /// Returns the steps by which the model has reached an initial state, before the search began.
+    fn script(&self, _initial: &M::State) -> Vec<Scripted> {
+        Vec::new()
+    }
+
+    /// Describes the steps within an action that runs a whole exchange. Unlike those of [`ModelExtension::split`], they
+    /// need not be actions of the model.
+    fn inner_steps(&self, _state: &M::State, _action: &M::Action) -> Vec<String> {
         Vec::new()
     }
 

@@ -1,4 +1,4 @@
-//! The elements of a sequence diagram.
+//! The elements of a sequence diagram, and the steps that precede it.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -11,6 +11,15 @@ pub struct Lane {
     pub name: String,
     /// Whether the participant is running in the initial state.
     pub runs: bool,
+}
+
+/// A step that leads to a model's initial state, or a run of such steps.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scripted {
+    pub text: String,
+    /// The steps that it consists of, if it is no single one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inner: Vec<String>,
 }
 
 /// An event in a sequence diagram.

@@ -42,7 +42,7 @@ pub(crate) use erased::AnyValue;
 pub use erased::Searchable;
 pub use erased::{Action, DynModel, DynSearch, State};
 pub use extension::ModelExtension;
-pub use mark::{Lane, Mark, MarkKind};
+pub use mark::{Lane, Mark, MarkKind, Scripted};
 pub use presentation::RecordedAction;
 pub use property::withheld;
 pub use property::{COMPARISON_HINT, NO_COMPARISONS, PropertyInfo, is_comparison};

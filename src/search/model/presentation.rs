@@ -12,7 +12,7 @@ use super::declared::{Declared, Diagram, SERIALIZABLE};
 use super::erased::AnyValue;
 use super::logged::CONSTRUCTED;
 use super::mark::mark_of;
-use super::{Action, Description, State};
+use super::{Action, Description, Scripted, State};
 use crate::digest::{Sets, debug_text, digest_erased};
 use crate::invalid::{in_model, refuse};
 use crate::panics::catch_panic;
@@ -154,6 +154,20 @@ impl Description<'_> {
         declared.map_or_else(Vec::new, |(model, state)| {
             in_model("`views`", || model.views(state))
         })
+    }
+
+    /// Returns the steps by which the model has reached an initial state.
+    pub fn script(&self, initial: &State) -> Vec<Scripted> {
+        let declared = self.model.declared().zip(initial.value());
+        declared.map_or_default(|(model, initial)| model.script(initial))
+    }
+
+    /// Describes the steps within an action that runs a whole exchange.
+    pub fn inner_steps(&self, state: &State, action: &Action) -> Vec<String> {
+        match (self.model.declared(), state.value(), action.value()) {
+            (Some(model), Some(state), Some(action)) => model.inner_steps(state, action),
+            _ => Vec::new(),
+        }
     }
 
     /// Returns the model's explanation of a counterexample.
