@@ -22,6 +22,10 @@ const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic
 /// The loom tests compile a shell again, so their root needs the switches too.
 const LOOM_SWITCHES: &str = "#[path = \"../../../src/systems/base/mutant.rs\"]\nmod mutant;\n";
 
+/// The package and the profile of `cargo concord`.
+const MODELS_COMMAND: &str = "concord-models-command";
+const FAST_BUILD: &str = "fast-build";
+
 const FEATURES: &str = "concord/cli,concord/nodes,concord/distributed";
 
 /// The directories of a mutation run.
@@ -109,12 +113,26 @@ pub(crate) fn build(
     // With equal packages, both commands resolve equal features and share their libraries.
     let commands =
         [command_and_tests, unit_tests].map(|targets| [targets, packages.clone()].concat());
-    let (mut programs, unviable) = compile(folders, mutants, &commands, str::to_owned)?;
+    let (mut programs, unviable) = compile(folders, mutants, "test", &commands, str::to_owned)?;
     Ok(Built {
         command: programs
             .remove("concord")
             .context("cargo built no command")?,
         tests: programs,
+        unviable,
+    })
+}
+
+/// Like [`build`], but builds only the command behind `cargo concord`, and no tests.
+pub(crate) fn build_without_tests(folders: &Folders, mutants: &[Mutant]) -> Result<Built> {
+    let command = vec!["build", "-p", MODELS_COMMAND];
+    let (mut programs, unviable) =
+        compile(folders, mutants, FAST_BUILD, &[command], str::to_owned)?;
+    Ok(Built {
+        command: programs
+            .remove(MODELS_COMMAND)
+            .context("cargo built no command")?,
+        tests: BTreeMap::new(),
         unviable,
     })
 }
@@ -148,18 +166,8 @@ pub(crate) fn models(
     // All crates depend on this number, so it should rarely change.
     changed.extend([switch_module(switches.next_multiple_of(1 << 14))]);
     copy::copy(&folders.root, &folders.copy(), &changed)?;
-    let features = Vec::from_iter(
-        checked
-            .iter()
-            .map(|it| format!("concord-models-command/{it}")),
-    );
-    let mut arguments = vec![
-        "build",
-        "-p",
-        "concord-models-command",
-        "-p",
-        "concord-plain-models",
-    ];
+    let features = Vec::from_iter(checked.iter().map(|it| format!("{MODELS_COMMAND}/{it}")));
+    let mut arguments = vec!["build", "-p", MODELS_COMMAND, "-p", "concord-plain-models"];
     arguments.push("--no-default-features");
     arguments.extend(features.iter().flat_map(|feature| ["--features", feature]));
     let mut programs = fast_build(folders, &arguments)?;
@@ -169,7 +177,7 @@ pub(crate) fn models(
             .with_context(|| format!("cargo built no {name}"))
     };
     Ok(Models {
-        command: program("concord-models-command")?,
+        command: program(MODELS_COMMAND)?,
         plain: program("plain")?,
     })
 }
@@ -185,7 +193,7 @@ pub(crate) fn loom(folders: &Folders, subject: &str) -> Result<PathBuf> {
 }
 
 fn fast_build(folders: &Folders, arguments: &[&str]) -> Result<BTreeMap<String, PathBuf>> {
-    let (has_built, lines) = cargo(folders, "fast-build", arguments)?;
+    let (has_built, lines) = cargo(folders, FAST_BUILD, arguments)?;
     if !has_built {
         bail!("the build failed\n{}", rendered(&errors(&lines)));
     }
@@ -215,6 +223,7 @@ fn crates<'a>(judges: &BTreeSet<&'a str>) -> impl Iterator<Item = &'a str> {
 pub(crate) fn compile(
     folders: &Folders,
     mutants: &[Mutant],
+    profile: &str,
     commands: &[Vec<&str>],
     edit: fn(&str) -> String,
 ) -> Result<(BTreeMap<String, PathBuf>, BTreeSet<usize>)> {
@@ -224,7 +233,7 @@ pub(crate) fn compile(
         let mut succeeded = true;
         let mut lines = Vec::new();
         for arguments in commands {
-            let (has_built, output) = cargo(folders, "test", arguments)?;
+            let (has_built, output) = cargo(folders, profile, arguments)?;
             lines.extend(output);
             if !has_built {
                 succeeded = false;

@@ -104,8 +104,8 @@ pub(crate) struct Judges<'a> {
 }
 
 impl<'a> Judges<'a> {
-    /// Runs every model and every test without mutants.
-    pub(crate) fn baseline(
+    /// Runs every correct model without mutants.
+    pub(crate) fn searches(
         judges: &BTreeSet<&str>,
         built: &'a Built,
         folders: &'a Folders,
@@ -116,27 +116,36 @@ impl<'a> Judges<'a> {
             Model::baseline(name, *space, built, folders)
         })?;
         models.sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
-        let mut variants = parallel::each(jobs, &recorded, |(name, _)| {
-            Variants::baseline(name, built, folders)
-        })?;
-        variants.sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
-        let mut listed = Vec::new();
-        for target in build::test_targets(judges) {
-            listed.extend(Test::list(&target, built, folders)?);
-        }
-        let tests = parallel::each(jobs, &listed, |test| test.baseline(folders))?;
-        let (slow, tests): (Vec<_>, _) = tests.into_iter().partition(Test::is_slow);
         Ok(Judges {
             built,
             folders,
             models,
-            tests,
-            variants,
-            slow: slow
-                .into_iter()
-                .map(|test| format!("{} {}", test.judge, test.name))
-                .collect(),
+            tests: Vec::new(),
+            variants: Vec::new(),
+            slow: Vec::new(),
         })
+    }
+
+    /// Adds the variants and the tests, and runs each without mutants.
+    pub(crate) fn add_tests(&mut self, judges: &BTreeSet<&str>, jobs: NonZeroUsize) -> Result<()> {
+        let (built, folders) = (self.built, self.folders);
+        self.variants = parallel::each(jobs, &self.models, |model| {
+            Variants::baseline(&model.name, built, folders)
+        })?;
+        self.variants
+            .sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
+        let mut listed = Vec::new();
+        for target in build::test_targets(judges) {
+            listed.extend(Test::list(&target, built, folders)?);
+        }
+        for test in parallel::each(jobs, &listed, |test| test.baseline(folders))? {
+            if test.is_slow() {
+                self.slow.push(format!("{} {}", test.judge, test.name));
+            } else {
+                self.tests.push(test);
+            }
+        }
+        Ok(())
     }
 
     /// Evaluates the mutant with this number.

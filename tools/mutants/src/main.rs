@@ -81,6 +81,10 @@ struct Arguments {
     #[arg(long, requires = "bugs")]
     no_harmless: bool,
 
+    /// Evaluate the mutants only with the searches of the correct models, which saves most of the build.
+    #[arg(long, conflicts_with_all = ["proofs", "bugs", "branches"])]
+    no_tests: bool,
+
     /// Number of mutants per core, or in all with --proofs.
     #[arg(long, default_value_t = 40)]
     count: usize,
@@ -250,14 +254,21 @@ fn judge(
         .filter(|number| is_wanted(&drawn[*number]))
         .collect();
     let covered = drawn.iter().filter(|mutant| is_wanted(mutant));
-    let judges = covered.flat_map(|mutant| mutant.system.judges);
-    let judges: BTreeSet<_> = judges.copied().collect();
+    let systems = covered.flat_map(|mutant| mutant.system.judges);
+    let systems: BTreeSet<_> = systems.copied().collect();
 
     eprintln!("{} mutants, seeds {:?}", wanted.len(), arguments.seed);
-    let built = build::build(folders, &drawn, &judges)?;
-    let names: Vec<_> = judges.iter().copied().collect();
+    let built = if arguments.no_tests {
+        build::build_without_tests(folders, &drawn)?
+    } else {
+        build::build(folders, &drawn, &systems)?
+    };
+    let names: Vec<_> = systems.iter().copied().collect();
     eprintln!("unmutated baseline of {}", names.join(", "));
-    let judges = Judges::baseline(&judges, &built, folders, jobs)?;
+    let mut judges = Judges::searches(&systems, &built, folders, jobs)?;
+    if !arguments.no_tests {
+        judges.add_tests(&systems, jobs)?;
+    }
     for test in &judges.slow {
         eprintln!("note: {test} takes long and is left out");
     }

@@ -49,7 +49,7 @@ pub(crate) fn run(
     ];
     // A provable module can call only what it imports. The padding keeps the positions of compile errors.
     let imported = |text: &str| text.replace("crate::mutant::is(", "is_mutant        (");
-    let (programs, unviable) = build::compile(&folders, &all, &[arguments], imported)?;
+    let (programs, unviable) = build::compile(&folders, &all, "test", &[arguments], imported)?;
     let driver = programs.get("driver").context("cargo built no driver")?;
     let run = |arguments, mutant| {
         Program {
