@@ -533,6 +533,24 @@ fn every_message_is_delivered_once_all_have_arrived() {
 }
 
 #[test]
+fn full_buffer_keeps_a_cause_from_the_longer_branch_of_a_fork() {
+    let mut old = CausalBuffer::new(Node(0), MEMBERS, 1);
+    let mut new = CausalBuffer::new(Node(0), MEMBERS, 2);
+    let lost = [0, 1, 2].map(|payload| old.send(payload));
+    let _first = new.send(3);
+    for message in lost.clone() {
+        new.receive(message).unwrap();
+    }
+    // Its number is 2, so its vector clock equals that of its cause with the number 3.
+    let dependent = new.send(4);
+
+    let mut receiver = buffer(1).with_limit(1);
+    assert_eq!(receiver.receive(lost[2].clone()), Ok(vec![]));
+    let refusal = BufferError::Full(dependent.clone());
+    assert_eq!(receiver.receive(dependent), Err(refusal));
+}
+
+#[test]
 fn message_from_outside_the_group_is_refused() {
     let from_stranger = CausalBuffer::new(Node(3), 4, 0).send(0);
     let mut member = CausalBuffer::new(Node(1), 4, 0);
