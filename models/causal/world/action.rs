@@ -137,6 +137,8 @@ pub(super) enum LinkStep {
     Exchange,
     /// An exchange over connections that each break after one piece, while the listener's own connection is broken.
     WeakExchange,
+    /// An exchange in which a whole period of expiry passes during each round trip.
+    SlowExchange,
     Request,
     DeliverRequest,
     DeliverReply,
@@ -213,6 +215,7 @@ impl Action {
             Self::Link(_, _, step) => match step {
                 LinkStep::Exchange => "exchange",
                 LinkStep::WeakExchange => "weak_exchange",
+                LinkStep::SlowExchange => "expire",
                 LinkStep::Request => "request",
                 LinkStep::DeliverRequest | LinkStep::DeliverReply => "deliver",
                 LinkStep::DeliverLateReply => "deliver_late",
@@ -243,6 +246,10 @@ impl Display for Action {
                     LinkStep::WeakExchange => write!(
                         f,
                         "{dialer} exchanges updates with {listener} over connections that each break after one piece"
+                    ),
+                    LinkStep::SlowExchange => write!(
+                        f,
+                        "{dialer} exchanges updates with {listener} so slowly that both look for silent peers after each reply"
                     ),
                     LinkStep::Request => write!(f, "{dialer} sends a request to {listener}"),
                     LinkStep::DeliverRequest => {

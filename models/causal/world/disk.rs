@@ -10,7 +10,7 @@ use concord_causal::process::layout::{self, CHECKPOINT, JOURNAL_NEW};
 use concord_causal::{Clock, Name};
 
 use super::expected::{Change, Expected};
-use super::journal::Journal;
+use super::journal::{Journal, checksum};
 use super::ledger::{Ledger, Messages};
 
 /// The masks of [`Disk::lose_power`]. They separate any two changes that are at most three apart.
@@ -35,6 +35,10 @@ pub(super) enum Loss {
     Emptied,
     /// The checkpoint is the one before it, as after a partial restore.
     Outdated,
+    /// The file is intact, but the process may not read it.
+    Forbidden,
+    /// The checkpoint is intact, but a later release has written it.
+    Later,
 }
 
 impl Loss {
@@ -44,6 +48,8 @@ impl Loss {
             Self::Unreadable => "unreadable",
             Self::Emptied => "empty",
             Self::Outdated => "outdated",
+            Self::Forbidden => "forbidden to read",
+            Self::Later => "of a later release",
         }
     }
 }
@@ -82,7 +88,7 @@ pub(super) struct Disk {
     generation: u64,
     /// The checkpoint that the current one has replaced.
     previous_checkpoint: Option<File>,
-    unreadable: Option<Name>,
+    unreadable: Option<(Name, ErrorKind)>,
     /// The journal whose last entry has no meaning yet.
     appended: Option<Name>,
     pub(super) fault: Option<Fault>,
@@ -289,10 +295,18 @@ impl Disk {
         let file = copy.file_mut(name).ok()?;
         match loss {
             Loss::Missing => copy.files.retain(|(other, _)| other != name),
-            Loss::Unreadable => copy.unreadable = Some(name.into()),
+            Loss::Unreadable => copy.unreadable = Some((name.into(), ErrorKind::UnexpectedEof)),
+            Loss::Forbidden => copy.unreadable = Some((name.into(), ErrorKind::PermissionDenied)),
             Loss::Emptied => file.bytes.clear(),
             Loss::Outdated if name == CHECKPOINT => *file = self.previous_checkpoint.clone()?,
-            Loss::Outdated => return None,
+            Loss::Later if name == CHECKPOINT => {
+                // The version ends the first line, and the checksum ends the file.
+                let mut body = file.bytes[..file.bytes.len() - 4].to_vec();
+                let line = body.iter().position(|byte| *byte == b'\n')?;
+                body[line - 1] += 1;
+                file.bytes = [&body[..], &checksum(&body)].concat().into();
+            }
+            Loss::Outdated | Loss::Later => return None,
         }
         copy.is_damaged = true;
         Some(copy)
@@ -386,8 +400,8 @@ impl Directory for Disk {
     }
 
     fn read(&mut self, file: &str) -> io::Result<Option<Vec<u8>>> {
-        if self.unreadable.as_deref() == Some(file) {
-            return Err(ErrorKind::UnexpectedEof.into());
+        if let Some((_, error)) = self.unreadable.as_ref().filter(|(name, _)| name == file) {
+            return Err((*error).into());
         }
         Ok(self.file(file).map(|file| file.bytes.to_vec()))
     }

@@ -78,6 +78,10 @@ impl Expected {
         self.waiting &= !self.delivered;
     }
 
+    pub(super) const fn messages(&self) -> (Messages, Messages) {
+        (self.delivered, self.waiting)
+    }
+
     pub(super) fn report(&self, ledger: &Ledger, incarnation: u64, peer: Node) -> Report {
         let heads = ledger.heads(self.delivered);
         Report {

@@ -1,7 +1,9 @@
 //! A machine that runs the core's process on a simulated disk.
 
-use std::mem;
+use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::{iter, mem};
 
 use concord_causal::process::Parameters;
 use concord_causal::process::layout::CHECKPOINT;
@@ -16,7 +18,7 @@ use serde_json::Value;
 
 use super::disk::Disk;
 use super::expected::{Change, Expected};
-use super::ledger::{Ledger, Messages, ids_text};
+use super::ledger::{Ledger, MAX_MEMBERS, Messages, ids_text};
 use super::process::{Driver, Outcome, Process};
 use super::properties::{BOUNDED_FILES, DETECTS_DAMAGE};
 use super::recovery::{CLUSTER, check_power_loss, check_recovered, former_clock, recover};
@@ -70,7 +72,7 @@ impl Host {
         process.check(ledger, outcome, witnessed)?;
         if let Some(commit) = &outcome.commit {
             let mut change = outcome.change;
-            if !commit.needs_sync {
+            if commit.update.messages().is_empty() && !commit.update.has_snapshot() {
                 // Duplicates are not journaled, so they cannot replace a damaged entry.
                 change = Change {
                     report: change.report,
@@ -174,7 +176,8 @@ impl Host {
             expected,
             log,
             heard: 0,
-            spare_snapshots: 1,
+            contacts: BTreeMap::new(),
+            spare_snapshots: [1; MAX_MEMBERS],
             backlog: self.parameters.backlog,
             has_failed: false,
         };
@@ -245,23 +248,35 @@ fn continue_repair(
     process: &mut Process,
     witnessed: &mut Witnessed,
 ) -> Result<(), Violation> {
-    let Some(floor) = process.driver.floor() else {
-        return Ok(());
-    };
     let heard = process.heard;
     let is_heard = |peer: Node| heard & (1 << peer.0) != 0;
     let settings = process.replica().settings();
     let mut peers = settings.group.peers(settings.me);
-    let mut counts = floor
-        .entries()
-        .iter()
-        .zip(ledger.clock(process.expected.delivered));
-    let may_end = counts.all(|(floor, count)| *floor <= count)
-        && peers.all(|peer| is_heard(peer) && !process.expected.is_behind(peer));
-    let floor = (!may_end).then(|| floor.clone());
+    let floor = process.driver.floor();
+    let is_due =
+        floor.is_some() && peers.all(|peer| is_heard(peer) && !process.expected.is_behind(peer));
+    let counts = iter::zip(
+        floor.map_or(&[][..], Clock::entries),
+        ledger.clock(process.expected.delivered),
+    );
+    let missing: u64 = counts
+        .map(|(floor, count)| floor.saturating_sub(count))
+        .sum();
+    let may_end = is_due && missing == 0;
+    let floor = floor.filter(|_| !may_end).cloned();
+    let reported = Cell::new(None);
     process.write(ledger, floor, &|driver, environment| {
-        driver.continue_repair(is_heard, environment).map(drop)
+        reported.set(driver.continue_repair(is_heard, environment)?);
+        Ok(())
     })?;
+    require!(
+        DETECTS_DAMAGE,
+        process.has_failed || reported.get() == is_due.then_some(missing),
+        "the repair reports {:?} as the number of lost messages, expected {:?}",
+        reported.get(),
+        is_due.then_some(missing)
+    );
+    witnessed.record("repair_stuck", is_due && missing > 0);
     witnessed.record("repaired", may_end && !process.has_failed);
     Ok(())
 }

@@ -167,8 +167,12 @@ impl Journal {
             seal(id, start as u64, self.synced as u64, body)
         } else {
             // A plain header has only the length and the checksum of a sealed one.
-            let sealed = seal(0, 0, 0, body);
-            [&sealed[..8], &sealed[24..28], body].concat()
+            [
+                &(body.len() as u64).to_be_bytes(),
+                &checksum(body)[..],
+                body,
+            ]
+            .concat()
         };
         self.record([&self.written[..start], &entry].concat().into(), change);
     }
@@ -471,6 +475,11 @@ impl Journal {
         }
         Ok(())
     }
+}
+
+/// Returns the CRC-32 of some bytes, as a header has it.
+pub(super) fn checksum(bytes: &[u8]) -> Vec<u8> {
+    seal(0, 0, 0, bytes)[24..28].to_vec()
 }
 
 /// Writes zeros from `start` to the end of its sector.

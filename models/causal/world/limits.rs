@@ -1,17 +1,24 @@
-//! Inputs that no correct peer produces within a model: malformed updates, and the last sequence number.
+//! Inputs that no correct peer produces within a model: malformed updates, the messages of other releases, an initial
+//! clock, and the last sequence number.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use concord_base::proto::{put_bytes, put_varint};
 use concord_causal::framed::Msg;
+use concord_causal::process::Parameters;
 use concord_causal::replica::transfer::{self, MAX_WINDOW};
 use concord_causal::replica::{Replica, Store, Update};
-use concord_causal::{FramedRequest, Settings, SubmitError};
+use concord_causal::{Clock, FramedRequest, Node, Settings, SubmitError};
 use concord_model_harness::world::{Violation, require};
 
+use super::disk::Disk;
+use super::ledger::{Ledger, ids_text};
 use super::network::Packet;
 use super::process::{Driver, rejected};
-use super::properties::{NO_POISON, STAMP_UNIQUE};
+use super::properties::{
+    CAUSAL_DELIVERY, CLOCK_IS_DELIVERED, MATCHES_OR_SET, NO_POISON, STAMP_UNIQUE,
+};
+use super::recovery::recover;
 
 const MAX_SEQ: u64 = u32::MAX as u64;
 /// No process has this incarnation or a higher one.
@@ -123,20 +130,106 @@ pub(super) fn check_packet(receiver: &Driver, valid: &Packet) -> Result<(), Viol
     *wire.last_mut().expect("the piece is not empty") ^= 2;
     let packet = transfer::Packet::from_bytes(&wire.into()).map_err(rejected)?;
     let mut replica = receiver.replica().clone();
-    let result = receiver
-        .transfers
-        .clone()
-        .receive(&mut replica, packet, MAX_WINDOW);
+    let mut transfers = receiver.transfers.clone();
+    // An incomplete part is no error yet, and the report beside it takes effect.
+    _ = transfers.receive(&mut replica, packet, MAX_WINDOW);
+    let (before, after) = (receiver.replica().store(), replica.store());
     require!(
         NO_POISON,
-        !matches!(result, Ok((Some(commit), _)) if commit.needs_sync),
+        before.heads() == after.heads() && before.waiting().eq(after.waiting()),
         "a part is applied although it differs from its digest"
     );
     Ok(())
 }
 
+/// Checks the inputs that need only new replicas. They depend on no state, so one run serves all steps.
+pub(super) fn check_rare_inputs() -> Result<(), Violation> {
+    static RESULT: LazyLock<Result<(), Violation>> = LazyLock::new(|| {
+        let group = Vec::from_iter(crate::settings(3, 0).map(|it| Arc::new(it.of_replica())));
+        check_overflow(&group[0])?;
+        check_initial_clock(&group[0])?;
+        check_other_layouts(&group)
+    });
+    RESULT.clone()
+}
+
+/// Checks that a member continues from the group's initial clock, whose messages no peer needs.
+fn check_initial_clock(settings: &Settings) -> Result<(), Violation> {
+    let starting_at = |entries: &[u64]| Settings {
+        initial: Clock::from_entries(entries.iter().copied()),
+        ..settings.clone()
+    };
+    require!(
+        CLOCK_IS_DELIVERED,
+        Store::initial(&starting_at(&[1])).is_err(),
+        "the initial clock of a smaller group is accepted"
+    );
+    let settings = Arc::new(starting_at(&[2, 0, 300]));
+    let store = Store::initial(&settings).map_err(rejected)?;
+    let mut replica = Replica::new(Arc::clone(&settings), store, 1);
+    let result = replica.submit(&FramedRequest::Send(Box::default()));
+    let clock = result.ok().map(|(submitted, _)| submitted.clock);
+    let acked = replica.store().acked(&settings, Node(1));
+    require!(
+        CLOCK_IS_DELIVERED,
+        clock == Some(Clock::from_entries([3, 0, 300])) && acked == 2,
+        "the first message after the clock [2, 0, 300] has {clock:?}, and a peer is credited with {acked}"
+    );
+    Ok(())
+}
+
+/// Checks that a chain of messages is delivered in order however it arrives, if they have an unknown field, or only the
+/// vector clock of an earlier release (spec 6.10).
+fn check_other_layouts(group: &[Arc<Settings>]) -> Result<(), Violation> {
+    let mut writers =
+        [0, 1].map(|me| Replica::new(Arc::clone(&group[me]), Store::new(&group[me]), 1));
+    let (mut extended, mut earlier) = (Vec::new(), Vec::new());
+    for writer in [1, 0, 0, 1] {
+        let (_, commit) = (writers[writer].submit(&FramedRequest::Send(Box::default())))
+            .map_err(|error| Violation::new(&MATCHES_OR_SET, error))?;
+        for record in commit.update.messages() {
+            extended.push([record, &delimited(14, b"")[..]].concat());
+            let message = Msg::decode(record).map_err(|error| rejected(error.into()))?;
+            earlier.push(message.encode().into());
+        }
+        writers[1 - writer].apply(commit.update).map_err(rejected)?;
+    }
+    for (records, incarnation) in [(&extended, 1), (&earlier, 0)] {
+        for list_capacity in [0, Parameters::NODE.list_capacity] {
+            let parameters = Parameters {
+                list_capacity,
+                ..Parameters::NODE
+            };
+            let empty = recover(
+                &Ledger::default(),
+                &mut Disk::default(),
+                &group[2],
+                parameters,
+            )?;
+            // The digits of a number in base 4 are the messages that arrive, which may repeat.
+            for order in (0..256).map(|number| [0, 2, 4, 6].map(|shift| number >> shift & 3)) {
+                let mut store = empty.store.clone();
+                for index in order {
+                    Update::from_bytes(&delimited(3, &records[index]).into())
+                        .and_then(|update| store.apply(&group[2], &update))
+                        .map_err(rejected)?;
+                }
+                let ready = (0..).take_while(|index| order.contains(index)).count();
+                require!(
+                    CAUSAL_DELIVERY,
+                    store.clock().entries().iter().sum::<u64>() == ready as u64
+                        && store.heads().iter().all(|id| id.incarnation == incarnation),
+                    "the messages {order:?} of a chain in another layout lead to {}, expected {ready} messages",
+                    ids_text(store.heads())
+                );
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Checks that a new replica of this member can use and store the last sequence number, but no further one.
-pub(super) fn check_overflow(settings: &Arc<Settings>) -> Result<(), Violation> {
+fn check_overflow(settings: &Arc<Settings>) -> Result<(), Violation> {
     let mut replica = Replica::new(Arc::clone(settings), Store::new(settings), 1);
     let history = span(
         settings.group.name(settings.me),

@@ -27,6 +27,7 @@ use action::{Action, CLONE, HostStep, LinkStep, host_name};
 use calls::Element;
 use concord_causal::Node;
 use concord_causal::process::Parameters;
+use concord_causal::replica::transfer::MAX_WINDOW;
 use concord_checker::registry::Variant;
 use concord_model_harness::shared::Shared;
 use concord_model_harness::view::{Events, Reader, Tally};
@@ -71,6 +72,7 @@ struct Cluster {
     max_messages: usize,
     /// The window with which a connection begins.
     min_window: usize,
+    max_window: usize,
     /// The choices of a search. The walks ignore them.
     menu: Menu,
     /// The name of the seeded bug in the code around the process.
@@ -202,6 +204,7 @@ impl Cluster {
             aim: 0,
             max_messages: Messages::BITS as usize,
             min_window,
+            max_window: MAX_WINDOW,
             menu: Menu::default(),
             variant: setup.variant,
             is_observed: setup.audience().is_observed,
@@ -293,12 +296,15 @@ impl Cluster {
                     link.joins(number) && link.joins(peer.index()) && self.connected(link).is_some()
                 })
             };
-            let log = process.as_ref().map_or(0, |process| process.log);
-            if log != 0 && settings.group.peers(settings.me).all(is_reached) {
+            let Some(process) = process else {
+                continue;
+            };
+            let has_log = process.replica().store().logged().next().is_some();
+            if has_log && settings.group.peers(settings.me).all(is_reached) {
                 return Err(format!(
                     "{} keeps {} in its log forever, although it is connected to every peer",
                     host_name(number),
-                    self.ledger.text(log)
+                    self.ledger.text(process.log)
                 ));
             }
         }

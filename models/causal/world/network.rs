@@ -4,7 +4,7 @@ use std::hash::{Hash, Hasher};
 use std::ptr;
 
 use bytes::Bytes;
-use concord_causal::replica::transfer::{self, Connection, MAX_WINDOW, Pace};
+use concord_causal::replica::transfer::{self, Connection, Pace};
 use concord_causal::{Node, framed};
 use concord_model_harness::shared::Shared;
 use concord_model_harness::story;
@@ -184,7 +184,7 @@ impl Link {
         &mut self,
         packet: &Packet,
         pace: Pace,
-        min_window: usize,
+        (min_window, max_window): (usize, usize),
     ) -> Result<(), Violation> {
         let (Some(connection), Some(request)) = (&mut self.connection, &self.request) else {
             return Ok(());
@@ -205,18 +205,18 @@ impl Link {
             Pace::Slow => window / 2,
             Pace::Fast if carried >= window / 2 => window + carried / 4,
             Pace::Fast => window,
-        };
+        }
+        .clamp(min_window, max_window);
         require!(
             BOUNDED_TRANSFERS,
-            connection.window() == expected.clamp(min_window, MAX_WINDOW),
-            "a {} round trip with {carried} bytes changes the window from {window} to {}, expected {}",
+            connection.window() == expected,
+            "a {} round trip with {carried} bytes changes the window from {window} to {}, expected {expected}",
             if matches!(pace, Pace::Slow) {
                 "slow"
             } else {
                 "fast"
             },
-            connection.window(),
-            expected.clamp(min_window, MAX_WINDOW)
+            connection.window()
         );
         Ok(())
     }

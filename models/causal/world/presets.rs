@@ -7,8 +7,10 @@ use concord_model_harness::view::Observable;
 use concord_model_harness::world::preset;
 
 use super::action::Action::{self, Host, Link};
-use super::action::HostStep::{self, Backup, Checkpoint, Crash, Fork, LoseDisk, Start};
-use super::action::LinkStep::{DeliverRequest, Exchange, Lose, Request};
+use super::action::HostStep::{
+    self, AcceptLoss, Backup, Checkpoint, Crash, Fork, LoseCheckpoint, LoseDisk, Restore, Start,
+};
+use super::action::LinkStep::{Cut, DeliverReply, DeliverRequest, Exchange, Lose, Request};
 use super::calls::{Element, Operation};
 use super::journal::Damage;
 use super::properties::{
@@ -37,6 +39,9 @@ pub fn presets() -> Vec<(&'static str, Precompiled<impl Observable<Reading = Cau
         clones(),
         network(),
         conflicts(),
+        rejoins(),
+        restores(),
+        losses(),
         logs(),
         writers(),
         restarts(),
@@ -183,6 +188,7 @@ fn backlogs() -> Preset {
             ("calls", 3),
             ("backlog_bytes", 100),
             ("journal_bytes", 600),
+            ("list_capacity", 1),
             ("atomic_exchanges", 1),
             ("preemptions", 0),
         ],
@@ -236,7 +242,8 @@ fn restarts() -> Preset {
     .full(&[("preemptions", 1)])
     .after("the search begins when all nodes have delivered one message, and a has a backup with it", |script| {
         share_one_message(script);
-        play(script, &[Host(A, Backup)]);
+        // The call after a restart then leaves the shared element to a later incarnation.
+        play(script, &[Host(A, Backup), Action::Select(Element { mailbox: 0, tag: 2 })]);
     })
     .only(ONLY_A, spares_others)
     .reaches("fork_merged", &[STAMP_UNIQUE, CLOCK_IS_DELIVERED])
@@ -271,6 +278,7 @@ fn forks() -> Preset {
             ("replicas", 3),
             ("calls", 1),
             ("restarts", 1),
+            ("list_capacity", 1),
             ("atomic_exchanges", 1),
             ("preemptions", 1),
         ],
@@ -323,7 +331,7 @@ fn transfers() -> Preset {
     Preset::new(
         "causal/transfers",
         "Checks the current core while messages travel in pieces, and calls or faults strike at any packet.",
-        &[("events", 2), ("window_bytes", 64), ("preemptions", 1)],
+        &[("events", 2), ("window_bytes", 64), ("max_window_bytes", 90), ("preemptions", 1)],
     )
     .full(&[("events", 3)])
     .after("the search begins when b lacks two messages of a", |script| {
@@ -350,6 +358,78 @@ fn snapshots() -> Preset {
     .only("the disks have no further faults", spares_disks)
     .reaches("snapshot_transferred", &[BOUNDED_TRANSFERS])
     .reaches("weak_link_crossed", &[EXCHANGE_ENDS])
+}
+
+fn rejoins() -> Preset {
+    Preset::new(
+        "causal/rejoins",
+        "Checks the current core while a snapshot travels in pieces, and its sender receives the messages of others.",
+        &[("replicas", 4), ("window_bytes", 64), ("preemptions", 1)],
+    )
+    .full(&[("preemptions", 2)])
+    .after("the search begins when b has lost its disk and reaches only a, where a message of c waits for one of d", |script| {
+        connect(script);
+        play(script, &[write(C), write(D)]);
+        script.settle();
+        play(script, &[Host(B, Crash), Host(B, LoseDisk), Host(B, Start)]);
+        play(script, &[Link(B, C, Cut), Link(C, B, Cut), Link(B, D, Cut), Link(D, B, Cut)]);
+        play(script, &[write(D), Link(D, C, Exchange), write(C)]);
+        play(script, &[Link(C, A, Request), Link(C, A, DeliverRequest), Link(C, A, Lose)]);
+        play(script, &[Link(A, B, Request), Link(A, B, DeliverRequest), Link(A, B, DeliverReply)]);
+        play(script, &[Link(D, A, Request)]);
+    })
+    .reaches("snapshot_transferred", &[BOUNDED_TRANSFERS])
+}
+
+fn restores() -> Preset {
+    Preset::new(
+        "causal/restores",
+        "Checks the current core with a node whose backup has an outdated log, and outdated reports of its peers.",
+        &[("replicas", 3), ("operations", 2), ("calls", 1), ("atomic_exchanges", 1), ("preemptions", 1)],
+    )
+    .full(&[("calls", 2)])
+    .after("the search begins when a is restored from the time when only c had the first of its two messages", |script| {
+        connect(script);
+        play(script, &[write(A), Link(A, C, Exchange), Host(A, Backup), write(A)]);
+        script.settle();
+        play(script, &[Host(A, Crash), Host(A, Restore), Host(A, Start)]);
+    })
+    .reaches("snapshot_transferred", &[KEEPS_MISSING])
+}
+
+fn losses() -> Preset {
+    Preset::new(
+        "causal/losses",
+        "Checks the current core with a repair for which no peer has the lost message.",
+        &[
+            ("events", 3),
+            ("list_capacity", 0),
+            ("atomic_exchanges", 1),
+            ("preemptions", 0),
+        ],
+    )
+    .full(&[("events", 4)])
+    .after(
+        "the search begins when damage has destroyed the first of two messages that only a had",
+        |script| {
+            share_one_message(script);
+            play(script, &[write(A), write(A), Host(A, Crash)]);
+            play(
+                script,
+                &[
+                    Host(A, HostStep::Damage(1, Damage::FlippedBody)),
+                    Host(A, Start),
+                ],
+            );
+        },
+    )
+    .only(
+        "the only faults are that a crashes, loses its checkpoint, or accepts the loss",
+        |_, action| {
+            is_call(action) || matches!(action, Host(A, Crash | LoseCheckpoint | AcceptLoss))
+        },
+    )
+    .reaches("repair_stuck", &[DETECTS_DAMAGE, NO_LOSS])
 }
 
 fn starts() -> Preset {
@@ -396,6 +476,7 @@ fn repairs() -> Preset {
         &[
             ("replicas", 3),
             ("events", 2),
+            ("list_capacity", 0),
             ("atomic_exchanges", 1),
             ("preemptions", 0),
         ],

@@ -1,24 +1,26 @@
 //! A running process, whose every step is compared with the expected one.
 
+use std::collections::BTreeMap;
 use std::{fmt, iter, mem};
 
 use concord_causal::framed::{self, Msg};
 use concord_causal::process::layout::CHECKPOINT;
 use concord_causal::process::{self, Append, Error, Position, Stepped, checkpoint};
-use concord_causal::replica::transfer::{self, Connection};
+use concord_causal::replica::transfer::{self, Connection, MIN_WINDOW};
 use concord_causal::replica::{Commit, MessageId, Replica, Store, Update, UpdateError};
-use concord_causal::{Clock, Node, SubmitError};
+use concord_causal::{Clock, FramedRequest, Name, Node, SubmitError};
 use concord_model_harness::story;
 use concord_model_harness::world::{Violation, Witnessed, require};
 
 use super::calls::{Call, Element, Operation};
 use super::disk::{Disk, Fault, POWER_LOSSES};
 use super::expected::{Change, Expected, Missing, Trim};
-use super::ledger::{Ledger, Messages, is_subset, last};
+use super::ledger::{Ledger, MAX_MEMBERS, Messages, is_subset, last};
 use super::network::{Kind, Packet};
 use super::properties::{
-    BOUNDED_FILES, CAUSAL_DELIVERY, CODEC_ROUND_TRIP, DETECTS_DAMAGE, KEEPS_MISSING,
-    MATCHES_OR_SET, NO_LOSS, NO_POISON, SENDS_MISSING, STAMP_UNIQUE, TRACKS_PEERS,
+    BOUNDED_FILES, BOUNDED_TRANSFERS, CAUSAL_DELIVERY, CODEC_ROUND_TRIP, DETECTS_DAMAGE,
+    EXCHANGE_ENDS, KEEPS_MISSING, MATCHES_OR_SET, NO_LOSS, NO_POISON, SENDS_MISSING, STAMP_UNIQUE,
+    TRACKS_PEERS,
 };
 use super::recovery::{check_floor_is_reached, check_power_loss, repair_text};
 use crate::text::name;
@@ -33,10 +35,12 @@ pub(super) struct Process {
     pub(super) log: Messages,
     /// One bit for each member that the process has heard from.
     pub(super) heard: u8,
+    /// The incarnations whose transfers the process may keep, each with whether it was heard since the last expiry.
+    pub(super) contacts: BTreeMap<(Node, Option<u64>), bool>,
     /// The maximum size of the log.
     pub(super) backlog: usize,
-    /// The number of further snapshots that the faults so far may cost.
-    pub(super) spare_snapshots: u8,
+    /// The number of further snapshots from each member that the faults so far may cost.
+    pub(super) spare_snapshots: [u8; MAX_MEMBERS],
     /// Whether a write has failed, so that the process ends with this step.
     pub(super) has_failed: bool,
 }
@@ -121,13 +125,22 @@ impl Process {
             had_fault,
             "the process fails on a sound disk: {error:?}"
         );
-        let mut environment = self.environment();
-        let next = self
-            .driver
-            .step(|_| Stepped::<(), ()>::Ok((None, ())), &mut environment);
+        // These steps write nothing, but their answers would come from a state that may not be durable.
+        let environment = &mut self.environment();
+        let driver = &mut self.driver;
+        let own = driver.request(&Connection::new(driver.replica().settings().me, MIN_WINDOW));
+        let absent = FramedRequest::Delete {
+            user: Name::default(),
+            mailbox: Name::default(),
+        };
+        let nothing = |_: &mut Replica| Stepped::<(), ()>::Ok((None, ()));
         require!(
             NO_LOSS,
-            next.is_err(),
+            driver.check_running().is_err()
+                && driver.step(nothing, environment).is_err()
+                && driver.receive(own, MIN_WINDOW, environment).is_err()
+                && driver.submit(&absent, environment).is_err()
+                && driver.finish_repair(environment).is_err(),
             "the process goes on after a failure: {error:?}"
         );
         Ok(())
@@ -348,8 +361,7 @@ impl Process {
         let settings = self.driver.replica().settings();
         let store = self.driver.replica().store();
         let after = &self.expected;
-        let has_new_messages =
-            (after.delivered, after.waiting) != (before.delivered, before.waiting);
+        let has_new_messages = after.messages() != before.messages();
         let count: u64 = store.clock().entries().iter().sum();
         if has_new_messages
             || count != u64::from(after.delivered.count_ones())
@@ -434,6 +446,39 @@ impl Process {
         Ok(())
     }
 
+    /// Lets the core discard the transfers of silent peers (spec 6.12, Memory). Returns whether any peer was silent.
+    pub(super) fn expire(&mut self) -> Result<bool, Violation> {
+        let settings = self.replica().settings();
+        let peers = Vec::from_iter(settings.group.peers(settings.me));
+        let mut before = self.driver.transfers.clone();
+        self.driver.transfers.expire();
+        for peer in peers {
+            // The first request on a connection acknowledges the part that is arriving.
+            let connection = Connection::new(peer, MIN_WINDOW);
+            let request = self.driver.request(&connection);
+            let is_sending = self.driver.transfers.is_sending(peer);
+            let contacts = self.contacts.iter().filter(|((of, _), _)| *of == peer);
+            let mut are_heard = contacts.map(|(_, is_heard)| *is_heard);
+            require!(
+                EXCHANGE_ENDS,
+                !are_heard.clone().all(|is_heard| is_heard)
+                    || (is_sending == before.is_sending(peer)
+                        && request == before.request(self.replica(), &connection)),
+                "a transfer with {} is discarded although that peer was just heard, so a long one would never end",
+                name(peer)
+            );
+            require!(
+                BOUNDED_TRANSFERS,
+                are_heard.any(|is_heard| is_heard) || !(is_sending || request.has_acknowledgment()),
+                "a transfer with {} is kept although that peer was silent for a whole period",
+                name(peer)
+            );
+        }
+        let count = self.contacts.len();
+        self.contacts.retain(|_, is_heard| mem::take(is_heard));
+        Ok(self.contacts.len() < count)
+    }
+
     /// Returns the first request of an exchange. On a new connection, it carries no messages.
     pub(super) fn request(
         &mut self,
@@ -460,13 +505,13 @@ impl Process {
             .step(|driver, environment| driver.receive(decoded, window, environment))?
             .map_err(rejected)?;
         self.heard |= 1 << packet.sender().0;
+        let sender = (packet.sender(), packet.sent.update().incarnation());
+        self.contacts.insert(sender, true);
         let mut change = packet.change;
         // The last piece of a part adds the part's contents to the update.
         if let (true, Some(Commit { update, .. })) = (packet.sent.has_piece(), &commit) {
             // A message that reaches the sender twice is queued twice behind a snapshot.
-            for record in update.messages() {
-                change.messages |= ledger.identify(Messages::MAX, &mut iter::once(record))?;
-            }
+            change.messages |= messages_in(ledger, update)?;
             if update.has_snapshot() {
                 change.snapshot = self.snapshot_in(ledger, update)?;
             }
@@ -553,10 +598,12 @@ impl Process {
             kind.name(),
             name(peer)
         );
-        let messages = ledger.identify(self.log, &mut update.messages().iter())?;
+        let messages = messages_in(ledger, update)?;
         let Missing { least, most } = self.expected.missing(ledger, peer, scope);
-        let is_complete =
-            is_subset(least, messages) && is_subset(messages, most) && !update.has_snapshot();
+        let is_complete = is_subset(least, messages)
+            && is_subset(messages, most & self.log)
+            && update.messages().len() == messages.count_ones() as usize
+            && !update.has_snapshot();
         // Only an answer falls back to a snapshot, because only then is the peer's report fresh.
         let is_fallback = !is_subset(most, self.log)
             && messages == 0
@@ -586,6 +633,13 @@ impl Process {
         };
         Packet::new(sent, kind, change)
     }
+}
+
+/// Returns the messages of an update, which may repeat some.
+fn messages_in(ledger: &Ledger, update: &Update) -> Result<Messages, Violation> {
+    update.messages().iter().try_fold(0, |all, record| {
+        Ok(all | ledger.identify(Messages::MAX, &mut iter::once(record))?)
+    })
 }
 
 /// Returns a call at a member that has delivered `past`.

@@ -68,7 +68,8 @@ pub(super) const BOUNDED_TRANSFERS: Requirement = Requirement {
     name: "bounded_transfers",
     ids: "",
     statement: comparison!(
-        "A piece fits its window, which follows the round trips. Writes during a transfer cost no further snapshot."
+        "A piece fits its window, which follows the round trips. Writes during a transfer cost no further snapshot, \
+                and the transfers of a silent peer are discarded."
     ),
 };
 pub(super) const NO_POISON: Requirement = Requirement {
@@ -84,7 +85,8 @@ pub(super) const CODEC_ROUND_TRIP: Requirement = Requirement {
 pub(super) const EXCHANGE_ENDS: Requirement = Requirement {
     name: "exchange_ends",
     ids: "progress",
-    statement: "An exchange ends after a bounded number of packets, even if each connection breaks after one piece.",
+    statement: "An exchange ends after a bounded number of packets, even if each connection breaks after one piece, or the \
+                exchange outlasts periods of expiry.",
 };
 pub(super) const EVENTUAL_DELIVERY: Requirement = Requirement {
     name: "eventual_delivery",
@@ -177,6 +179,10 @@ pub(super) const RARE_WITNESSES: &[(&str, &str)] = &[
     (
         "long_queue_released",
         "More than 32 messages waited, which takes another data structure, and all were released.",
+    ),
+    (
+        "repair_stuck",
+        "A repair stayed pending, because no peer had a message that was known to be lost.",
     ),
     (
         "weak_link_crossed",

@@ -70,15 +70,33 @@ pub(super) fn check_lost_files(
             Loss::Unreadable,
             Loss::Emptied,
             Loss::Outdated,
+            Loss::Forbidden,
+            Loss::Later,
         ] {
             let Some(mut copy) = disk.after_loss(name, loss) else {
                 continue;
             };
             let fault = format_args!("if the file {name} is {}", loss.text());
-            let found =
-                recovery::recover(&mut copy, settings, Parameters::NODE).map_err(|error| {
-                    Violation::new(&NO_LOSS, format!("{fault}, recovery fails: {error:?}"))
-                })?;
+            let found = match (
+                recovery::recover(&mut copy, settings, Parameters::NODE),
+                loss,
+            ) {
+                (Err(Error::Unchanged { .. }), Loss::Forbidden)
+                | (Err(Error::LaterRelease { .. }), Loss::Later) => continue,
+                (Ok(found), _) => found,
+                (Err(error), _) => {
+                    let text = format!("{fault}, recovery fails: {error:?}");
+                    return Err(Violation::new(&NO_LOSS, text));
+                }
+            };
+            if let Loss::Forbidden | Loss::Later = loss {
+                require!(
+                    NO_LOSS,
+                    name == CLOCK && found.damages.is_empty(),
+                    "{fault}, recovery goes on, and would replace the intact file"
+                );
+                continue;
+            }
             let lost = lost_messages(ledger, disk, &found);
             require!(
                 NO_LOSS,

@@ -71,6 +71,16 @@ impl Searched for Cluster {
             range: 32..=MAX_WINDOW as u64,
         },
         Size {
+            name: "max_window_bytes",
+            default: MAX_WINDOW as u64,
+            range: 32..=MAX_WINDOW as u64,
+        },
+        Size {
+            name: "list_capacity",
+            default: Parameters::NODE.list_capacity as u64,
+            range: 0..=Parameters::NODE.list_capacity as u64,
+        },
+        Size {
             name: "backlog_bytes",
             default: BACKLOG as u64,
             range: 0..=BACKLOG as u64,
@@ -129,6 +139,7 @@ impl Searched for Cluster {
         let parameters = Parameters {
             backlog: setup.size("backlog_bytes"),
             spare_bytes: setup.size("journal_bytes"),
+            list_capacity: setup.size("list_capacity"),
         };
         let is_set = |name| setup.size::<u8>(name) > 0;
         let menu = Menu {
@@ -143,7 +154,11 @@ impl Searched for Cluster {
             parameters,
             setup.size("window_bytes"),
         );
-        vec![Self { menu, ..cluster }]
+        vec![Self {
+            menu,
+            max_window: cluster.min_window.max(setup.size("max_window_bytes")),
+            ..cluster
+        }]
     }
 
     fn restrictions(setup: &Setup) -> Vec<String> {
@@ -213,6 +228,9 @@ impl Searched for Cluster {
             }
             if self.is_unfinished(link) {
                 offer(LinkStep::WeakExchange);
+                if link.in_flight.is_none() {
+                    offer(LinkStep::SlowExchange);
+                }
             }
             if let Some(packet) = &link.in_flight {
                 offer(LinkStep::Lose);

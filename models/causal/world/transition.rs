@@ -1,8 +1,11 @@
 //! The enabled actions of a cluster, and their effects.
 
+use std::ops::Range;
+
+use concord_causal::Node;
 use concord_causal::process::layout::CHECKPOINT;
 use concord_causal::replica::BACKLOG;
-use concord_causal::replica::transfer::{Connection, MAX_WINDOW, Pace};
+use concord_causal::replica::transfer::{Connection, MAX_WINDOW, MIN_WINDOW, Pace};
 use concord_model_harness::shared::Shared;
 use concord_model_harness::story;
 use concord_model_harness::world::{Violation, Witnessed, require};
@@ -13,7 +16,7 @@ use super::calls::Operation;
 use super::disk::{Fault, POWER_LOSSES};
 use super::host::Host;
 use super::journal::{Damage, LAYOUTS, Tear};
-use super::ledger::{Ledger, Messages};
+use super::ledger::{Ledger, MAX_MEMBERS, Messages};
 use super::limits;
 use super::network::{Kind, Link, Packet};
 use super::process::Outcome;
@@ -216,10 +219,7 @@ impl Cluster {
                     self.start(number, true, witnessed)?;
                 }
             }
-            HostStep::Expire => {
-                host.running().driver.transfers.expire();
-                self.allow_snapshot();
-            }
+            HostStep::Expire => self.expire(number)?,
             HostStep::Crash => self.stop(number, MarkKind::Crash),
             HostStep::Restart | HostStep::Fork => {
                 self.stop(number, MarkKind::Crash);
@@ -287,7 +287,7 @@ impl Cluster {
                 self.request(index)?;
                 self.links[index].report_sent(&self.ledger);
             }
-            LinkStep::Exchange => {
+            LinkStep::Exchange | LinkStep::SlowExchange => {
                 story::event(MarkKind::Local, &host_name(link.dialer));
                 self.request(index)?;
                 let mut packets = 0;
@@ -299,6 +299,13 @@ impl Cluster {
                     );
                     self.advance(index, Pace::Fast, Arrows::Contents, witnessed)?;
                     packets += 1;
+                    if step == LinkStep::SlowExchange && packets % 2 == 0 {
+                        for end in [link.dialer, link.listener] {
+                            if self.process(end).is_some() {
+                                self.expire(end)?;
+                            }
+                        }
+                    }
                 }
             }
             LinkStep::WeakExchange => self.exchange_weakly(index, witnessed)?,
@@ -319,7 +326,7 @@ impl Cluster {
                     != packet.sent.update().incarnation()
                 {
                     // The report of an earlier process replaces that of the running one.
-                    self.allow_snapshot();
+                    self.allow_snapshot(0..MAX_MEMBERS);
                 }
                 let answer = self.deliver(&link, packet, Arrows::None, witnessed)?;
                 if let Some(answer) = answer.filter(|_| story::is_told()) {
@@ -343,7 +350,7 @@ impl Cluster {
                 let host = self.host(to);
                 limits::check_malformed(host.running().replica(), &in_flight().wire)?;
                 limits::check_packet(&host.running().driver, in_flight())?;
-                limits::check_overflow(&host.settings)?;
+                limits::check_rare_inputs()?;
                 witnessed.record("update_rejected", true);
             }
             LinkStep::Duplicate => {
@@ -374,7 +381,7 @@ impl Cluster {
     fn request(&mut self, index: usize) -> Result<(), Violation> {
         let link = &mut self.links[index];
         let dialer = link.dialer;
-        let new = Connection::new(link.peer(), self.min_window);
+        let new = Connection::new(link.peer(), self.min_window).with_max_window(self.max_window);
         let connection = *link.connection.get_or_insert(new);
         let request = self.run(dialer, |host, ledger| {
             host.running().request(ledger, &connection)
@@ -447,10 +454,10 @@ impl Cluster {
         arrows: Arrows,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        let min_window = self.min_window;
+        let windows = (self.min_window, self.max_window);
         let link = &mut self.links[index];
         let packet = link.in_flight.take().expect("a packet is in flight");
-        link.record_arrival(&packet, pace, min_window)?;
+        link.record_arrival(&packet, pace, windows)?;
         let link = link.clone();
         let answer = self
             .deliver(&link, &packet, arrows, witnessed)?
@@ -472,7 +479,8 @@ impl Cluster {
         ends_repair: bool,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        self.allow_snapshot();
+        // A restart of either end can make a transfer start over.
+        self.allow_snapshot(0..MAX_MEMBERS);
         let member = self.host(number).settings.me;
         let starts = &mut self.starts[member.index()];
         // Like random incarnations, these are distinct but not ascending.
@@ -555,7 +563,7 @@ impl Cluster {
             .as_ref()
             .is_some_and(|commit| commit.update.has_snapshot())
         {
-            self.count_snapshot(receiver)?;
+            self.count_snapshot(receiver, packet.sender())?;
         }
         self.commit(receiver, &outcome, witnessed)?;
         let Some(process) = self.process(receiver) else {
@@ -587,37 +595,57 @@ impl Cluster {
         }
     }
 
-    /// Returns whether [`Self::count_snapshot`] applies. With a third node or a full log, any write can cost a snapshot.
-    fn counts_snapshots(&self) -> bool {
-        let mut hosts = self.each_host();
-        hosts.all(|(number, host)| number < 2 && host.parameters.backlog == BACKLOG)
+    /// Runs the timer that discards the transfers of silent peers. Only a transfer with such a peer may start over.
+    fn expire(&mut self, number: usize) -> Result<(), Violation> {
+        if self.run(number, |host, _| host.running().expire())? {
+            self.allow_snapshot(0..MAX_MEMBERS);
+        }
+        Ok(())
     }
 
-    /// Lets each running process need one more snapshot, because a transfer or a report may have been lost.
-    fn allow_snapshot(&mut self) {
+    /// Returns whether [`Self::count_snapshot`] applies. With a clone or a full log, any write can cost a snapshot.
+    ///
+    /// The count splits states, so larger groups have it only where a snapshot takes several pieces.
+    fn counts_snapshots(&self) -> bool {
+        let members = if self.min_window < MIN_WINDOW {
+            CLONE
+        } else {
+            2
+        };
+        let mut hosts = self.each_host();
+        hosts.all(|(number, host)| number < members && host.parameters.backlog == BACKLOG)
+    }
+
+    /// Lets each running process need one more snapshot from each of these members.
+    fn allow_snapshot(&mut self, senders: Range<usize>) {
         if self.counts_snapshots() {
             for host in self.hosts.iter_mut().flatten() {
                 if let Some(process) = &mut host.process {
-                    process.spare_snapshots = process.spare_snapshots.saturating_add(1);
+                    for spare in &mut process.spare_snapshots[senders.clone()] {
+                        *spare = spare.saturating_add(1);
+                    }
                 }
             }
         }
     }
 
-    /// Checks that a fault explains the snapshot that a host has just joined.
-    fn count_snapshot(&mut self, number: usize) -> Result<(), Violation> {
+    /// Checks that a fault explains the snapshot of `sender` that a host has just joined.
+    fn count_snapshot(&mut self, number: usize, sender: Node) -> Result<(), Violation> {
+        // The host has no records of these messages, so it can only pass them on in a snapshot.
+        self.allow_snapshot(number..(number + 1).min(CLONE));
         // A sender can overestimate the messages that a peer lacks if that peer writes, or if the history has forked.
         if !self.counts_snapshots() || self.ledger.by_member[number] != 0 {
             return Ok(());
         }
         let process = self.host(number).running();
+        let spare = &mut process.spare_snapshots[sender.index()];
         require!(
             BOUNDED_TRANSFERS,
-            process.spare_snapshots > 0 || !process.replica().store().is_linear(),
-            "{} needs a further snapshot, although no node has restarted",
+            *spare > 0 || !process.driver.replica().store().is_linear(),
+            "{} needs a further snapshot, although no node has restarted or been silent",
             host_name(number)
         );
-        process.spare_snapshots = process.spare_snapshots.saturating_sub(1);
+        *spare = spare.saturating_sub(1);
         Ok(())
     }
 
@@ -627,20 +655,18 @@ impl Cluster {
         outcome: &Outcome,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        self.run(number, |host, ledger| {
-            host.commit(ledger, outcome, witnessed)
+        let (has_new_messages, has_changed) = self.run(number, |host, ledger| {
+            let before = host.running().expected;
+            host.commit(ledger, outcome, witnessed)?;
+            let after = &host.running().expected;
+            Ok((after.messages() != before.messages(), *after != before))
         })?;
         self.crash_if_failed(number);
-        let Some(commit) = &outcome.commit else {
-            return Ok(());
-        };
         // New messages concern every peer, but a report only the processes of its sender.
         let sender = outcome.change.report.map(|(peer, _)| peer.index());
         for link in self.links.iter_mut().filter(|link| link.joins(number)) {
-            if commit.needs_sync
-                || link.joins(CLONE)
-                || sender.is_some_and(|sender| link.joins(sender))
-            {
+            let joins_sender = link.joins(CLONE) || sender.is_some_and(|it| link.joins(it));
+            if has_new_messages || (has_changed && joins_sender) {
                 link.is_current = false;
             }
         }

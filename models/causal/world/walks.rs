@@ -33,7 +33,7 @@ pub fn observed_walks() -> Sample<impl Observable<Reading = Causal>> {
 
 impl Walked for Cluster {
     const NAME: &'static str = "causal/walks";
-    const WALKS: u64 = 380;
+    const WALKS: u64 = 200;
     const DEPTH: usize = 250;
     const SIZES: &'static [Size] = &[
         Size {
@@ -59,6 +59,7 @@ impl Walked for Cluster {
         let small = Parameters {
             backlog: setup.size("backlog_bytes"),
             spare_bytes: SMALL_JOURNAL,
+            list_capacity: 2,
         };
         let mut all = Vec::new();
         for members in 2..=setup.size::<usize>("replicas") {

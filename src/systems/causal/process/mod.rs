@@ -34,7 +34,7 @@ use writer::Writer;
 
 use crate::replica::journal::{self, Format};
 use crate::replica::transfer::{Connection, Packet, Transfers};
-use crate::replica::{BACKLOG, Commit, Replica, UpdateError};
+use crate::replica::{BACKLOG, Commit, LIST_CAPACITY, Replica, UpdateError};
 use crate::{Clock, FramedRequest, Node, SubmitError, Submitted};
 
 /// The limits that a model lowers.
@@ -44,6 +44,9 @@ pub struct Parameters {
     pub backlog: usize,
     /// The length of the journal up to which no checkpoint is due.
     pub spare_bytes: u64,
+    /// The number of waiting messages beyond which they move from a list to queues.
+    #[doc(hidden)]
+    pub list_capacity: usize,
 }
 
 impl Parameters {
@@ -51,6 +54,7 @@ impl Parameters {
     pub const NODE: Self = Self {
         backlog: BACKLOG,
         spare_bytes: layout::SPARE_BYTES,
+        list_capacity: LIST_CAPACITY,
     };
 }
 

@@ -130,7 +130,7 @@ impl<'a, D: Directory> Recovery<'a, D> {
             directory: directory.name(),
             source,
         })?;
-        let store = store.with_backlog(parameters.backlog);
+        let store = store.with_parameters(parameters);
         let mut scan = Scan::new(directory, settings);
         Ok(Self {
             names: scan.files()?,
@@ -202,7 +202,7 @@ impl<'a, D: Directory> Recovery<'a, D> {
         let found = &mut self.found;
         found.source = Source::Migrated;
         found.header.generation = generation;
-        found.store = migrated.store.with_backlog(found.parameters.backlog);
+        found.store = migrated.store.with_parameters(found.parameters);
         found.records = migrated.records;
         found.torn = migrated.torn;
         let floor = self.read_clock()?;
@@ -225,7 +225,7 @@ impl<'a, D: Directory> Recovery<'a, D> {
         let generation = header.generation;
         let format = header.journal;
         self.found.header = header;
-        self.found.store = store.with_backlog(self.found.parameters.backlog);
+        self.found.store = store.with_parameters(self.found.parameters);
         self.found.records = 1;
         self.check_clock()?;
         self.replay(generation, Some(format))?;

@@ -30,6 +30,7 @@ pub use message::PlainMessage;
 use serde::Serialize;
 use store::UpdateResult;
 pub use store::{Progress, Store};
+pub(crate) use waiting::LIST_CAPACITY;
 use wire::Kind;
 pub use wire::{Update, UpdateError};
 

@@ -17,6 +17,7 @@ use super::waiting::Waiting;
 use super::wire::{self, Kind, Update, UpdateError};
 use super::{BACKLOG, Delivery};
 use crate::orset::Set;
+use crate::process::Parameters;
 use crate::{Clock, Name, Node, Settings};
 
 /// The durable state of a replica: a checkpoint with all later updates applied.
@@ -148,6 +149,12 @@ impl Store {
     #[must_use]
     pub fn with_backlog(self, backlog: usize) -> Self {
         Self { backlog, ..self }
+    }
+
+    /// Sets the limits that a checkpoint does not store.
+    pub(crate) fn with_parameters(mut self, parameters: Parameters) -> Self {
+        self.waiting.set_capacity(parameters.list_capacity);
+        self.with_backlog(parameters.backlog)
     }
 
     /// Returns the encoded messages that are kept for peers.

@@ -20,6 +20,9 @@ use super::history::{History, MessageId, Origin, Past};
 use super::queues::Queues;
 use crate::Node;
 
+/// The number of waiting messages up to which a list is faster than the queues.
+pub(crate) const LIST_CAPACITY: usize = 32;
+
 /// A message that can wait for its causes.
 pub(super) trait Queued {
     fn id(&self) -> MessageId;
@@ -36,7 +39,7 @@ pub(super) trait Queued {
 pub(super) struct Waiting<M> {
     /// The messages by member, incarnation and sequence number, unless `queues` has them.
     few: Vec<M>,
-    /// The maximum length of `few`. Tests and proofs lower it.
+    /// The maximum length of `few`. Models, tests and proofs lower it.
     capacity: usize,
     queues: Queues<M>,
     /// The queues to visit, each with the number of its pass.
@@ -242,12 +245,17 @@ impl<M: Queued> Waiting<M> {
     pub(super) fn new() -> Self {
         Self {
             few: Vec::new(),
-            capacity: 32,
+            capacity: LIST_CAPACITY,
             queues: Queues::new(),
             due: BinaryHeap::new(),
             sleeping: Sleeping::default(),
             removals: 0,
         }
+    }
+
+    /// Replaces [`LIST_CAPACITY`]. A longer list moves to the queues with the next new message.
+    pub(super) const fn set_capacity(&mut self, capacity: usize) {
+        self.capacity = capacity;
     }
 
     pub(super) const fn len(&self) -> usize {

@@ -134,6 +134,14 @@ impl<T> CausalBuffer<T> {
         Self { limit, ..self }
     }
 
+    /// Sets the number of waiting messages beyond which they move from a list to queues, so that a model reaches both.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_list_capacity(mut self, capacity: usize) -> Self {
+        self.waiting.set_capacity(capacity);
+        self
+    }
+
     /// Continues under an incarnation that this member has never used, and keeps all delivered and waiting messages.
     ///
     /// An outdated clone would otherwise repeat the ids of messages, which the other members would drop as duplicates.

@@ -27,6 +27,7 @@ pub struct Connection {
     pub(super) incarnation: Option<u64>,
     window: usize,
     min_window: usize,
+    max_window: usize,
 }
 
 impl Connection {
@@ -37,7 +38,15 @@ impl Connection {
             incarnation: None,
             window: min_window,
             min_window,
+            max_window: MAX_WINDOW,
         }
+    }
+
+    /// Replaces [`MAX_WINDOW`], so that a model reaches it.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_max_window(self, max_window: usize) -> Self {
+        Self { max_window, ..self }
     }
 
     /// Returns the member that was dialed.
@@ -64,7 +73,7 @@ impl Connection {
         } else if carried >= self.window / 2 {
             // A break loses the piece in flight, so a piece has at most a quarter of the bytes that have got through.
             // A much smaller piece says nothing about the time that a whole window takes.
-            self.window = MAX_WINDOW.min(self.window + carried / 4);
+            self.window = self.max_window.min(self.window + carried / 4);
         }
         carried > 0
     }
