@@ -116,7 +116,9 @@ pub(super) fn run(setting: &Setting) -> Ran {
     let publishing = gate.is_under_way();
     gate.open();
     join(true);
-    looks.push(look(inbox));
+    let end = look(inbox);
+    assert_eq!(inbox.len(), end.pending.len(), "the length is stale");
+    looks.push(end);
     Ran {
         threads,
         looks,

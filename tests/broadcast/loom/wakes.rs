@@ -23,7 +23,7 @@ fn inbox() -> Inbox<u8> {
 }
 
 /// Runs `call` in a new thread, on a clone of the inbox.
-fn spawn<T: 'static>(
+pub(super) fn spawn<T: 'static>(
     inbox: &Inbox<u8>,
     call: impl FnOnce(&Inbox<u8>) -> T + 'static,
 ) -> JoinHandle<T> {
@@ -31,7 +31,7 @@ fn spawn<T: 'static>(
     thread::spawn(move || call(&inbox))
 }
 
-fn join<T>(thread: JoinHandle<T>) -> T {
+pub(super) fn join<T>(thread: JoinHandle<T>) -> T {
     thread.join().expect("it ends")
 }
 
@@ -241,6 +241,59 @@ fn signal_wakes_only_its_own_tasks() {
     });
 }
 
+/// The thread that has slept longest has no signal, and must go on waiting for its message.
+#[test]
+fn signal_wakes_its_thread_among_others() {
+    explore("signal among threads", 125, Some(2), || {
+        let inbox = inbox();
+        let (consumer, signal) = inbox.with_signal();
+        let [other, signalled] =
+            [&inbox, &consumer].map(|it| spawn(it, |inbox| take(inbox, Drive::Thread)));
+        signal.set(Reason::Cancelled);
+        assert_eq!(join(signalled), Err(Stop::Caller(Reason::Cancelled)));
+        inbox.receive(1);
+        assert_eq!(join(other), Ok(1));
+        assert_no_thread_is_counted(&inbox);
+    });
+}
+
+#[test]
+fn cancellation_or_signal_ends_a_wait_with_a_timeout() {
+    for stop in [Stop::Ended, Stop::Caller(Reason::Cancelled)] {
+        both_ways("stopped before the timeout", 11, None, move || {
+            let (inbox, signal) = inbox().with_signal();
+            let consumer = spawn(&inbox, |inbox| inbox.blocking_take_timeout(Duration::MAX));
+            match stop {
+                Stop::Ended => inbox.cancel(),
+                Stop::Caller(reason) => signal.set(reason),
+            }
+            let result = join(consumer);
+            assert!(result == Err(stop) || result == Err(Stop::Caller(Reason::Expired)));
+            result == Err(stop)
+        });
+    }
+}
+
+/// Asserts that a message wakes a task. A thread that has left but still counts as waiting would absorb the wake-up.
+fn assert_no_thread_is_counted(inbox: &Inbox<u8>) {
+    inbox.try_take_batch(&mut Vec::new(), usize::MAX);
+    let task = Waiting::on(inbox);
+    inbox.receive(0);
+    assert_eq!(task.wakes(), 1, "the message woke nobody");
+}
+
+#[test]
+fn thread_that_has_waited_twice_leaves_the_next_message_to_a_task() {
+    explore("waited twice", 55, Some(4), || {
+        let inbox = inbox();
+        let producer = spawn(&inbox, |inbox| [1, 2].map(|message| inbox.receive(message)));
+        let taken = [(); 2].map(|()| take(&inbox, Drive::Thread));
+        assert_eq!(taken, [Ok(1), Ok(2)]);
+        join(producer);
+        assert_no_thread_is_counted(&inbox);
+    });
+}
+
 #[test]
 fn consumer_whose_message_is_stolen_is_woken_by_the_next() {
     for drive in [Drive::Thread, Drive::Task] {
@@ -266,6 +319,7 @@ fn thread_with_a_timeout_sleeps_again_if_its_message_is_stolen() {
         inbox.receive(2);
         let taken = join(consumer).ok().map(|taken| taken.message);
         assert!(taken.is_none_or(|message| usize::from(message) == 1 + stolen));
+        assert_no_thread_is_counted(&inbox);
         taken == Some(2)
     });
 }
@@ -299,13 +353,18 @@ fn receive_wakes_all_tasks_that_wait_to_close() {
 
 #[test]
 fn panicking_wakers_keep_no_consumer_waiting() {
-    for cancels in [false, true] {
-        explore("panicking wakers", 8, None, move || {
+    // A message would wake a thread before any task.
+    for (cancels, drive) in [
+        (false, Drive::Task),
+        (true, Drive::Task),
+        (true, Drive::Thread),
+    ] {
+        explore("panicking wakers", 5, None, move || {
             let inbox = inbox();
             // Unlike `panic!`, this prints nothing.
             let panic: fn() = || resume_unwind(Box::new("a waker panics"));
             let _broken = [(); 2].map(|()| Waiting::calling(&inbox, panic));
-            let consumer = spawn(&inbox, |inbox| take(inbox, Drive::Task));
+            let consumer = spawn(&inbox, move |inbox| take(inbox, drive));
             let call = || match cancels {
                 true => inbox.cancel(),
                 false => _ = inbox.receive(1),
