@@ -472,9 +472,17 @@ impl Process {
                 Call::Next(next, _) if matches!(next.at(), NextStep::Choose | NextStep::Parked) => {
                     let ready = self.ready_cases(thread);
                     let offered = self.core.choices(thread);
+                    let is_allowed = if next.is_parked() {
+                        // A message need wake only one call (section 3).
+                        ready.is_empty() || ready.only() == Some(Choice::Data) && self.next_runs()
+                    } else {
+                        // A call may prefer some of the ready cases (BRC-6).
+                        offered.iter().all(|choice| ready.contains(choice))
+                            && offered.is_empty() == ready.is_empty()
+                    };
                     require!(
                         SELECTS_READY_CASE,
-                        offered == ready,
+                        is_allowed,
                         "thread {thread} can select {}, but {} are ready",
                         braced(offered.iter().map(case_text)),
                         braced(ready.iter().map(case_text))
@@ -493,6 +501,12 @@ impl Process {
             "{critical} calls are in the critical section, but the mutex admits {holders}"
         );
         Ok(())
+    }
+
+    /// Returns whether some Next call is not parked.
+    fn next_runs(&self) -> bool {
+        let mut calls = self.core.calls();
+        calls.any(|(_, call)| matches!(call, Call::Next(next, _) if !next.is_parked()))
     }
 
     fn ready_cases(&self, thread: CallId) -> Choices {
