@@ -41,6 +41,8 @@ pub(super) enum Action {
     Signal,
     Withdraw,
     Published,
+    Failed,
+    Lose,
     Cancel,
 }
 
@@ -91,6 +93,8 @@ struct Reference {
     closed: bool,
     counts: Counts,
     missed: u64,
+    /// The number of messages that the transport has lost since the last append.
+    lost: u64,
 }
 
 impl Reference {
@@ -131,6 +135,7 @@ impl Reference {
 
     fn append(&mut self, call: CallId, receipt: Receipt) -> Label {
         self.queue.push_back(call as u8);
+        self.missed += mem::take(&mut self.lost);
         self.wake();
         Label::R6(receipt)
     }
@@ -206,8 +211,13 @@ impl Reference {
             (Action::Withdraw, Label::R1 | Label::N1 { .. } | Label::Parked | Label::N2) => {
                 (Label::Idle, None)
             }
-            (Action::Published, Label::Publishing) => {
-                (Label::Idle, Some(Output::Broadcast(call, true)))
+            (Action::Published | Action::Failed, Label::Publishing) => {
+                let ok = action == Action::Published;
+                (Label::Idle, Some(Output::Broadcast(call, ok)))
+            }
+            (Action::Lose, label) => {
+                self.lost += 1;
+                (label, None)
             }
             (Action::Cancel, _) => {
                 self.cancelled = true;
@@ -236,6 +246,8 @@ impl Steps {
             },
             Action::Withdraw => Input::Withdraw { call },
             Action::Published => Input::Published { call, ok: true },
+            Action::Failed => Input::Published { call, ok: false },
+            Action::Lose => Input::Lost { count: 1 },
             Action::Cancel => Input::Cancel,
         };
         let mut outputs = Vec::new();
@@ -332,6 +344,7 @@ impl Pair for Steps {
         "signal",
         "withdraw",
         "published",
+        "lose",
         "cancel",
     ];
     const STEPS: u8 = 12;
@@ -353,10 +366,20 @@ impl Pair for Steps {
 
     fn actions(&self) -> Vec<Self::Action> {
         let mut actions = vec![(0, Action::Cancel)];
+        // `broadcast/inbox` searches the losses between two calls.
+        if self.reference.is_locked() && !self.reference.cancelled && self.reference.lost == 0 {
+            actions.push((0, Action::Lose));
+        }
         for (call, label) in (0..THREADS).zip(self.reference.threads) {
             let own: &[_] = match label {
-                Label::Idle if call == 0 => &[Action::Receive, Action::Next],
+                Label::Idle if call == 0 => &[Action::Receive, Action::Next, Action::Advance(None)],
                 Label::Idle => &[Action::Receive, Action::Next, Action::Broadcast],
+                Label::Publishing => &[
+                    Action::Advance(None),
+                    Action::Withdraw,
+                    Action::Published,
+                    Action::Failed,
+                ],
                 _ => &[
                     Action::Advance(None),
                     Action::Signal,
@@ -385,7 +408,8 @@ impl Pair for Steps {
             Action::Advance(_) => "advance",
             Action::Signal => "signal",
             Action::Withdraw => "withdraw",
-            Action::Published => "published",
+            Action::Published | Action::Failed => "published",
+            Action::Lose => "lose",
             Action::Cancel => "cancel",
         }
     }
@@ -432,7 +456,10 @@ impl Pair for Steps {
             let waits = matches!(label, Label::Idle | Label::Parked) || reference.is_blocked(label);
             compare!(
                 format!("whether thread {call} is in a call, and whether it can go on"),
-                (core.call(call).is_some(), core.can_advance(call)),
+                (
+                    core.calls().any(|(id, _)| id == call),
+                    core.can_advance(call)
+                ),
                 (label != Label::Idle, !waits)
             );
             compare!(
@@ -465,6 +492,8 @@ impl Pair for Steps {
             Action::Signal => "gets the signal to give up",
             Action::Withdraw => "tries to abandon its call",
             Action::Published => "learns that it has published",
+            Action::Failed => "learns that its publication has failed",
+            Action::Lose => "reports that the transport has lost a message",
             Action::Cancel => "cancels the broadcaster",
         };
         format!("thread {call} {text}")
