@@ -55,11 +55,8 @@ impl Table {
 }
 
 impl History {
-    /// Records a table, unless its version is already recorded. Evicts the oldest table if the ring is full.
+    /// Records a table, whose version must be above all recorded ones. Evicts the oldest table if the ring is full.
     pub(super) fn record(&mut self, version: u64, routes: &Arc<Vec<EngineRoute>>) {
-        if self.groups_at(version).is_some() {
-            return;
-        }
         if self.entries.len() == HISTORY {
             self.entries.remove(0);
         }

@@ -133,19 +133,15 @@ pub(super) fn merge(routes: &mut Vec<EngineRoute>, parent: &EngineRoute) {
 /// snapshot, step 3).
 pub(super) fn arrange(routes: &mut [EngineRoute]) -> Result<(), Error> {
     routes.sort_by(|a, b| a.start.cmp(&b.start));
-    routes.windows(2).try_for_each(|pair| {
-        let [left, right] = pair else {
-            return Ok(());
-        };
-        match &left.end {
-            Some(_) if left.start == right.start => Err(order_error(left, right)),
-            Some(end) if *end > right.start => Err(Error::SnapshotRouteOverlap {
-                left: left.id,
-                right: right.id,
-            }),
-            Some(_) => Ok(()),
-            None => Err(order_error(left, right)),
-        }
+    let mut neighbours = routes.array_windows();
+    neighbours.try_for_each(|[left, right]| match &left.end {
+        Some(_) if left.start == right.start => Err(order_error(left, right)),
+        Some(end) if *end > right.start => Err(Error::SnapshotRouteOverlap {
+            left: left.id,
+            right: right.id,
+        }),
+        Some(_) => Ok(()),
+        None => Err(order_error(left, right)),
     })
 }
 

@@ -138,12 +138,13 @@ impl Heads {
     #[cold]
     fn departed(&self, key: &[u8], position: usize, is_above: bool) -> Head {
         let before = self.positions.partition_point(|at| *at < position);
+        // Shared bytes are compared only before the last of `positions`, so at least one byte of the head is left.
         let bits = 8 * (self.positions.len() - before);
         let head = self.gather(key, &self.positions[..before]);
         // The shift may be by all 64 bits.
         let head = head.checked_shl(bits as u32).unwrap_or(0);
         match is_above {
-            true => Head::Above(head | ones(bits)),
+            true => Head::Above(head | u64::MAX >> (64 - bits)),
             false => Head::Below(head),
         }
     }
@@ -227,12 +228,4 @@ fn byte(key: &[u8], at: usize) -> u8 {
 #[inline]
 fn padded(rest: &[u8]) -> u64 {
     (0..BYTES).fold(0, |word, at| word << 8 | u64::from(byte(rest, at)))
-}
-
-/// Returns a mask of the lowest `bits` bits.
-fn ones(bits: usize) -> u64 {
-    match bits {
-        0 => 0,
-        _ => u64::MAX >> (64 - bits),
-    }
 }

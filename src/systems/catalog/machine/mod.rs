@@ -52,11 +52,6 @@ impl State {
         &self.store
     }
 
-    /// Returns the checkpoint that a rollback restores.
-    pub fn checkpoint(&self) -> Option<&Memory> {
-        self.checkpoint.as_deref()
-    }
-
     /// Returns the settings of the store and the nodes.
     pub const fn settings(&self) -> &Settings {
         &self.settings
