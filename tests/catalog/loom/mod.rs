@@ -8,8 +8,11 @@ pub use concord_catalog::*;
 pub mod shell;
 
 mod accesses;
+mod pairs;
+mod shared_store;
 mod snapshots;
 mod splits;
+mod syncs;
 
 use std::num::NonZeroU64;
 
