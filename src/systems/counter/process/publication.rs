@@ -10,9 +10,6 @@ use crate::transfer::Published;
 /// short waits let the fold catch up, and other requests are served between them.
 const PAUSES_PER_THROTTLE: u32 = 4;
 
-/// The number of cache misses between two such waits.
-const MISSES_PER_THROTTLE: u32 = 32;
-
 /// The maximum number of slices that one commit publishes for a checkpoint.
 const MAX_SLICES_PER_COMMIT: usize = 4;
 
@@ -40,7 +37,10 @@ impl<S: Store> Process<S> {
 
     /// Prepares the cache for a miss.
     pub(super) fn make_room(&mut self) -> Result<(), S> {
-        self.misses = (self.misses + 1) % MISSES_PER_THROTTLE;
+        self.misses += 1;
+        if self.misses == self.replica.config().thresholds.misses_per_throttle {
+            self.misses = 0;
+        }
         // Only misses that lead to evictions fill the memtable.
         let throttles = self.misses == 0 && !self.staging.cache().has_all() && !self.is_stopped();
         // If a fold fails here, the caller's request has not been applied yet, and the fold's counts are still in the

@@ -146,4 +146,8 @@ impl<S: Store> Table for Storage<S> {
     fn scan_counter(&self, prefix: &str, visit: &mut Visitor<'_>) -> Result<(), S::Error> {
         self.scan_over(S::scan_counter, prefix, visit)
     }
+
+    fn max_skipped(&self) -> usize {
+        self.store.max_skipped()
+    }
 }

@@ -17,7 +17,7 @@ pub use merge::{Keys, LockCache, PendingMerge};
 
 use super::actions::is_shared;
 use super::entries::{ENTRY_OVERHEAD, Entries, Version};
-use super::listing::{self, Listing};
+use super::listing::Listing;
 use super::peer_versions::{CELL_BYTES, PeerVersions, WriterId};
 use super::record::Record;
 use super::replica::Config;
@@ -88,6 +88,8 @@ pub struct Cache {
     uncached: Option<Filter>,
     /// The number of counters that have counts, whether or not they are cached.
     total_counters: u64,
+    /// The total length of the paths at which a [list](Cache::list) is full.
+    max_listed_bytes: usize,
 }
 
 /// A counter with amounts that await a commit, by direction.
@@ -137,7 +139,7 @@ impl Cache {
         Self {
             writer: config.writer(),
             capacity,
-            slots: Slots::new(seed),
+            slots: Slots::new(seed, config.thresholds.migrated_together),
             peer_versions: PeerVersions::new(seed as u64, capacity.counters, capacity.bytes),
             is_forked: false,
             hand: 0,
@@ -148,6 +150,7 @@ impl Cache {
             sweep: Sweep::default(),
             uncached: None,
             total_counters: 0,
+            max_listed_bytes: config.thresholds.listed_bytes,
         }
     }
 
@@ -304,7 +307,7 @@ impl Cache {
                 bytes += slot.path().len();
                 paths.push(path_of(slot).to_owned());
             }
-            if bytes >= listing::MAX_BYTES {
+            if bytes >= self.max_listed_bytes {
                 break;
             }
         }

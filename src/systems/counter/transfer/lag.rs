@@ -9,7 +9,7 @@ use super::message::Message;
 const WAIT_PER_WORK: u32 = 4;
 
 /// The time for which one incoming connection has kept its receiver waiting since the sender last emptied its queue.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Lag {
     heartbeat: Duration,
     waited: Duration,

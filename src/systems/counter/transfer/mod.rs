@@ -27,6 +27,7 @@ mod sender;
 mod slot;
 mod slots;
 mod table;
+mod thresholds;
 mod window;
 
 pub use actions::Action;
@@ -43,6 +44,8 @@ pub use repair::{KeyRange, Rebuild};
 pub use replica::{Config, Incarnation, Merged, Origin, Replica, Update};
 pub use root_digest::RootDigest;
 pub use table::{Table, Visitor};
+#[doc(hidden)]
+pub use thresholds::Thresholds;
 
 /// The number of entries after which a step of a transfer ends, because a node's clients wait for each step.
 const SLICE_LEN: usize = 2048;

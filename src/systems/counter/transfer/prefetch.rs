@@ -5,9 +5,6 @@
 use super::entries::{Entries, Version};
 use super::table::{self, Table};
 
-/// The maximum number of scans in one slice.
-const MAX_SCANS: usize = 64;
-
 /// For each incoming connection, the table's current versions of some keys of its next message.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Prefetched(Vec<(u64, Entries)>);
@@ -18,10 +15,11 @@ impl Prefetched {
         &mut self,
         connection: u64,
         wanted: &Entries,
+        max_scans: usize,
         table: &T,
     ) -> Result<bool, T::Error> {
         let mut found = self.remove(connection).unwrap_or_default();
-        table::continue_lookup(table, wanted, MAX_SCANS, &mut found)?;
+        table::continue_lookup(table, wanted, max_scans, &mut found)?;
         let has_more = found.len() < wanted.len();
         self.0.push((connection, found));
         Ok(has_more)

@@ -6,9 +6,7 @@ use concord_base::map::SortedMap;
 use serde::Serialize;
 
 use super::entries::{ENTRY_OVERHEAD, Entries, Version};
-
-/// The size up to which a queue is one sorted array. Each join copies that array, so further keys go into a tree.
-const MAX_FLAT_BYTES: usize = 2 << 20;
+use super::thresholds::Thresholds;
 
 /// A set of entries with the greatest version of each key. No operation copies a large queue.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
@@ -29,8 +27,8 @@ impl Queue {
         self.flat.bytes() + self.tree_bytes
     }
 
-    pub(super) fn join(&mut self, changes: &Entries) {
-        if self.tree.is_empty() && self.flat.bytes() <= MAX_FLAT_BYTES {
+    pub(super) fn join(&mut self, changes: &Entries, thresholds: &Thresholds) {
+        if self.tree.is_empty() && self.flat.bytes() <= thresholds.flat_queue_bytes {
             self.flat.join(changes);
             return;
         }
@@ -46,17 +44,17 @@ impl Queue {
     }
 
     /// Removes the entries of one message, which is full at `bytes`. Returns none only if the queue is empty.
-    pub(super) fn take(&mut self, bytes: usize) -> Entries {
+    pub(super) fn take(&mut self, bytes: usize, thresholds: &Thresholds) -> Entries {
         if self.flat.is_empty() {
-            self.flatten(bytes);
+            self.flatten(bytes, thresholds);
         }
         self.flat.take_first(bytes)
     }
 
     /// Moves a slice of the tree into the array, unless that already has `bytes`. Returns whether it moved any entry.
-    pub(super) fn flatten(&mut self, bytes: usize) -> bool {
+    pub(super) fn flatten(&mut self, bytes: usize, thresholds: &Thresholds) -> bool {
         let mut moved = Entries::default();
-        while self.flat.bytes() + moved.bytes() <= bytes && moved.len() < super::SLICE_LEN {
+        while self.flat.bytes() + moved.bytes() <= bytes && moved.len() < thresholds.slice_len {
             let Some((key, &version)) = self.tree.iter().next() else {
                 break;
             };

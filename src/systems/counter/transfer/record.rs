@@ -120,13 +120,23 @@ impl Replay {
         payloads: &mut dyn Iterator<Item = &[u8]>,
         max_entries: usize,
     ) -> Option<Self> {
+        Self::decode_sorting(payloads, max_entries, MIN_SORTED)
+    }
+
+    /// Like [`Replay::decode_batch`], but sorts at least `min_sorted` entries together. The models make that small.
+    #[doc(hidden)]
+    pub fn decode_sorting(
+        payloads: &mut dyn Iterator<Item = &[u8]>,
+        max_entries: usize,
+        min_sorted: usize,
+    ) -> Option<Self> {
         let mut replay = Self::default();
         // Duplicates are removed by sorting. A hash table would need a random seed, since clients choose the keys.
         let mut unsorted = Entries::default();
         for payload in payloads {
             replay.add(payload, &mut unsorted)?;
             // A join copies all entries, so it waits for as many new ones.
-            if unsorted.len() >= MIN_SORTED.max(replay.entries.len()) {
+            if unsorted.len() >= min_sorted.max(replay.entries.len()) {
                 replay.entries.join(&sorted(std::mem::take(&mut unsorted)));
             }
             if replay.entries.len() + unsorted.len() >= max_entries {

@@ -21,6 +21,7 @@ use super::repair::KeyRange;
 use super::root_digest::RootDigest;
 use super::sender::{Context, Sender, Suspension};
 use super::table::{self, Table};
+use super::thresholds::Thresholds;
 use crate::keys::{self, Place, place, push_writer, saturate};
 use crate::{DataKey, Direction, Generation};
 
@@ -69,6 +70,9 @@ pub struct Config {
     pub message_bytes: usize,
     /// The number of hops that [`Replica::is_complete`] covers.
     pub max_depth: u8,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub thresholds: Thresholds,
 }
 
 impl Config {
@@ -86,6 +90,7 @@ impl Config {
             max_pending_bytes: 1 << 20,
             message_bytes: 2 << 20,
             max_depth: 16,
+            thresholds: Thresholds::default(),
         }
     }
 
@@ -333,7 +338,7 @@ impl Replica {
         match self.senders.get_mut(&peer) {
             Some(sender) if sender.suspension.is_none() => return false,
             Some(sender) => sender.suspension = None,
-            None => drop(self.senders.insert(peer, Sender::new())),
+            None => drop(self.senders.insert(peer, Sender::new(&self.config))),
         }
         self.update_sources(peer);
         true
@@ -343,7 +348,7 @@ impl Replica {
     pub fn start_sending_slowly(&mut self, peer: Incarnation) -> bool {
         let has_started = self.start_sending(peer);
         if has_started && let Some(sender) = self.senders.get_mut(&peer) {
-            sender.window.restart();
+            sender.window.restart(&self.config.thresholds);
         }
         has_started
     }
@@ -351,7 +356,7 @@ impl Replica {
     /// Makes the messages for a peer smaller, because its last reply took a considerable part of the timeout.
     pub fn note_late_reply(&mut self, peer: Incarnation) {
         if let Some(sender) = self.senders.get_mut(&peer) {
-            sender.window.note_late();
+            sender.window.note_late(&self.config.thresholds);
         }
     }
 
@@ -601,7 +606,8 @@ impl Replica {
         wanted: &Entries,
         table: &T,
     ) -> Result<bool, T::Error> {
-        self.prefetched.extend(connection, wanted, table)
+        let max_scans = self.config.thresholds.prefetch_scans;
+        self.prefetched.extend(connection, wanted, max_scans, table)
     }
 
     /// Returns, for each of a peer's ranges, whether this replica's entries differ.

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::SLICE_LEN;
 use super::entries::Entries;
 use super::message::{Message, RangeDigest};
 use super::queue::Queue;
@@ -17,10 +16,8 @@ use super::relay::{Report, Sources, WriterSuffix};
 use super::replica::Config;
 use super::root_digest::RootDigest;
 use super::table::{self, Table};
+use super::thresholds::Thresholds;
 use super::window::Window;
-
-/// The maximum number of coarse ranges in one message, which bounds the time for which changes wait for a comparison.
-const MAX_COARSE_RANGES: usize = 256;
 
 /// The maximum size of a page, in windows. Its digests then fit into one, and changes wait for few of its messages.
 const WINDOWS_PER_PAGE: usize = 8;
@@ -69,6 +66,8 @@ pub(super) struct Sender {
     pub(super) suspension: Option<Suspension>,
     /// Whether a connection has broken, and no later one has carried a depth.
     is_interrupted: bool,
+    #[serde(skip)]
+    thresholds: Thresholds,
 }
 
 /// The wait of a sender for its next connection.
@@ -110,9 +109,10 @@ pub(super) struct Context<'a> {
 }
 
 impl Sender {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(config: &Config) -> Self {
         Self {
             needs_pass: true,
+            thresholds: config.thresholds,
             ..Self::default()
         }
     }
@@ -147,7 +147,7 @@ impl Sender {
     /// Returns whether the queue is more than half full, and its overflow would cost a further pass.
     pub(super) fn is_congested(&self, config: &Config) -> bool {
         // A weak link must not hold back the publications for the other peers.
-        let is_weak = self.is_interrupted || self.window.is_slow();
+        let is_weak = self.is_interrupted || self.window.is_slow(&self.thresholds);
         !is_weak && !self.needs_pass && self.pending.bytes() > config.max_pending_bytes / 2
     }
 
@@ -166,7 +166,7 @@ impl Sender {
             self.sources.omit(changes)
         };
         if !changes.is_empty() {
-            self.pending.join(&changes);
+            self.pending.join(&changes, &self.thresholds);
         }
         if self.pending.bytes() > config.max_pending_bytes {
             self.pending = Queue::default();
@@ -181,7 +181,7 @@ impl Sender {
     }
 
     pub(super) fn keep_if_oversized(&mut self, lost: &Message, bytes: usize) {
-        if self.window.is_oversized(bytes) {
+        if self.window.is_oversized(bytes, &self.thresholds) {
             let mut kept = lost.clone();
             // A depth holds only on the connection for which it was computed (CTR-25).
             if let Message::Merge { depth, .. } = &mut kept {
@@ -203,7 +203,7 @@ impl Sender {
     /// Takes back the message in flight unless it is kept, and forgets the state that the peer has only for a connection.
     pub(super) fn suspend(&mut self, suspension: Suspension) {
         if self.in_flight.is_some() {
-            self.window.note_lost();
+            self.window.note_lost(&self.thresholds);
         }
         match self.in_flight.take_if(|_| self.kept.is_none()) {
             Some(InFlight::RootDigest) => self.needs_pass = true,
@@ -217,7 +217,7 @@ impl Sender {
                     });
                 }
             }
-            Some(InFlight::Entries(entries)) => self.batch.join(&entries),
+            Some(InFlight::Entries(entries)) => self.batch.join(&entries, &self.thresholds),
             Some(InFlight::Report) | None => {}
         }
         // The next depth must cover every entry from before the next connection (CTR-25), also the omitted ones.
@@ -237,7 +237,8 @@ impl Sender {
         config: &Config,
     ) -> Result<bool, E> {
         if !self.batch.is_empty() {
-            return Ok(self.batch.flatten(self.message_bytes(config)));
+            let bytes = self.message_bytes(config);
+            return Ok(self.batch.flatten(bytes, &self.thresholds));
         }
         let are_ranges_next =
             self.in_flight.is_none() && self.has_pass_priority() && self.spans.is_empty();
@@ -337,8 +338,8 @@ impl Sender {
         let max_bytes = config.page_bytes.clamp(1, self.window.bytes());
         let mut bytes = self.unsent_range_bytes();
         let mut read = 0;
-        while self.unsent_ranges.len() < MAX_COARSE_RANGES && bytes < max_bytes {
-            if read >= SLICE_LEN as u64 {
+        while self.unsent_ranges.len() < self.thresholds.coarse_ranges && bytes < max_bytes {
+            if read >= self.thresholds.slice_len as u64 {
                 return Ok(true);
             }
             let Some(first) = self.cursor.take() else {
@@ -391,7 +392,8 @@ impl Sender {
     fn next_entries(&mut self, context: &Context<'_>) -> Option<Message> {
         if self.batch.is_empty() {
             if !self.page.is_empty() {
-                self.pending.join(&std::mem::take(&mut self.page));
+                let differing = std::mem::take(&mut self.page);
+                self.pending.join(&differing, &self.thresholds);
             }
             let depth = (!self.is_in_pass()).then_some(context.depth);
             if self.pending.is_empty() && depth == self.reported_depth {
@@ -402,7 +404,8 @@ impl Sender {
             self.batch = std::mem::take(&mut self.pending);
             self.batch_depth = depth;
         }
-        let entries = self.batch.take(self.message_bytes(context.config));
+        let bytes = self.message_bytes(context.config);
+        let entries = self.batch.take(bytes, &self.thresholds);
         let depth = self.batch_depth.take_if(|_| self.batch.is_empty());
         self.is_interrupted &= depth.is_none();
         self.window.note_sent(entries.bytes());

@@ -15,9 +15,6 @@ pub(super) const SLOT_BYTES: usize = size_of::<Slot>() + 12;
 /// pages would cost up to a quarter more, because the allocator rounds an aligned block up.
 const PAGE_LEN: usize = 1 << 16;
 
-/// The number of positions that each insertion moves to a new index, so that none waits for all of them.
-const MIGRATED_TOGETHER: usize = 32;
-
 #[derive(Clone, Debug)]
 pub(super) struct Slots {
     hasher: KeyHasher,
@@ -26,6 +23,8 @@ pub(super) struct Slots {
     /// The previous index, which still has the positions in `unmigrated`. It is empty once there are none.
     old_index: HashTable<u32>,
     unmigrated: Range<u32>,
+    /// The number of positions that each insertion moves to a new index.
+    migrated_together: usize,
     len: usize,
     pages: Vec<Vec<Slot>>,
     free: Vec<u32>,
@@ -33,12 +32,13 @@ pub(super) struct Slots {
 }
 
 impl Slots {
-    pub(super) fn new(seed: u128) -> Self {
+    pub(super) fn new(seed: u128, migrated_together: usize) -> Self {
         Self {
             hasher: KeyHasher::new(seed),
             index: HashTable::new(),
             old_index: HashTable::new(),
             unmigrated: 0..0,
+            migrated_together,
             len: 0,
             pages: Vec::new(),
             free: Vec::new(),
@@ -127,14 +127,14 @@ impl Slots {
     /// Replaces a full index. Its own growth would move all positions at once, and read the slots in random order.
     fn begin_migration(&mut self) {
         // The new index must not fill up before the migration has ended.
-        let spare = (self.len / 4).max(self.positions() / MIGRATED_TOGETHER) + 1;
+        let spare = (self.len / 4).max(self.positions() / self.migrated_together) + 1;
         let index = HashTable::with_capacity(self.len + spare);
         self.old_index = std::mem::replace(&mut self.index, index);
         self.unmigrated = 0..self.positions() as u32;
     }
 
     fn migrate(&mut self) {
-        for position in self.unmigrated.clone().take(MIGRATED_TOGETHER) {
+        for position in self.unmigrated.clone().take(self.migrated_together) {
             self.unmigrated.start += 1;
             if self[position].is_free() {
                 continue;
@@ -189,6 +189,7 @@ impl hash::Hash for Slots {
             index: _,
             old_index: _,
             unmigrated,
+            migrated_together: _,
             len,
             pages,
             free,
@@ -220,11 +221,13 @@ mod tests {
 
     use super::*;
 
+    const MIGRATED_TOGETHER: usize = 32;
+
     #[test]
     fn slots_keep_their_positions_while_others_come_and_go() {
         const KEPT: usize = PAGE_LEN + 100;
         let path = |number: usize| format!("{number:0width$}", width = number % 60);
-        let mut slots = Slots::new(7);
+        let mut slots = Slots::new(7, MIGRATED_TOGETHER);
         let mut kept = VecDeque::new();
         for number in 0..4 * KEPT {
             if kept.len() == KEPT {
@@ -255,7 +258,7 @@ mod tests {
                 .into_iter()
                 .flat_map(move |constant| [2, 4, 16, 40].map(|words| (seed, constant, words)))
         }) {
-            let slots = Slots::new(seed);
+            let slots = Slots::new(seed, MIGRATED_TOGETHER);
             let hashes = (0..1000).map(|number| {
                 let mut key = vec![constant.to_ne_bytes(); words];
                 key[0] = u64::to_ne_bytes(number);
@@ -273,7 +276,7 @@ mod tests {
 
     #[test]
     fn slots_are_found_removed_and_reused_during_a_migration() {
-        let mut slots = Slots::new(7);
+        let mut slots = Slots::new(7, MIGRATED_TOGETHER);
         let mut paths = Vec::new();
         while slots.unmigrated.len() < 10 * MIGRATED_TOGETHER {
             paths.push(paths.len().to_string());

@@ -27,6 +27,12 @@ pub trait Table {
     fn scan_counter(&self, prefix: &str, visit: &mut Visitor<'_>) -> Result<(), Self::Error> {
         self.scan(prefix, visit)
     }
+
+    /// Returns the number of entries that a lookup skips before it starts a new scan, which costs about as much.
+    #[doc(hidden)]
+    fn max_skipped(&self) -> usize {
+        32
+    }
 }
 
 impl Table for SortedMap<Arc<str>, Version> {
@@ -38,9 +44,6 @@ impl Table for SortedMap<Arc<str>, Version> {
         Ok(())
     }
 }
-
-/// The number of entries that a lookup skips before it starts a new scan, which costs about as much.
-const MAX_SKIPPED: usize = 32;
 
 /// Returns the stored version of each key of `wanted`, or the default version where there is none.
 pub(super) fn lookup<T: Table>(table: &T, wanted: &Entries) -> Result<Entries, T::Error> {
@@ -79,7 +82,7 @@ pub(super) fn continue_lookup<T: Table>(
                 );
                 skipped = 0;
             }
-            has_more = skipped > MAX_SKIPPED || found.len() == wanted.len();
+            has_more = skipped > table.max_skipped() || found.len() == wanted.len();
             if has_more {
                 ControlFlow::Break(())
             } else {
@@ -115,7 +118,7 @@ pub(super) fn lookup_prefixes<T: Table>(
                 }
                 Some(_) => skipped += 1,
             }
-            has_more = skipped > MAX_SKIPPED;
+            has_more = skipped > table.max_skipped();
             if has_more {
                 ControlFlow::Break(())
             } else {
