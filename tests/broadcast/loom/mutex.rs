@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use crate::broadcast::{Inbox, Stop};
 use crate::explore::{both_ways, explore};
+use crate::sync::waking_spuriously;
 
-use super::wakes::{join, spawn};
+use super::setting::Drive;
+use super::wakes::{join, spawn, take};
 
 /// Returns an inbox whose next Receive may yield the lock while it holds the mutex.
 fn full_inbox() -> Inbox<u8> {
@@ -17,7 +19,7 @@ fn full_inbox() -> Inbox<u8> {
 
 #[test]
 fn all_calls_that_wait_for_the_mutex_return() {
-    explore("two wait for the mutex", 370, Some(2), || {
+    fn case() {
         let inbox = full_inbox();
         let producers = [2, 3].map(|it| spawn(&inbox, move |inbox| inbox.receive_displacing(it).1));
         let mut seen = Vec::from_iter(inbox.receive_batch(&mut vec![4]).1);
@@ -26,7 +28,28 @@ fn all_calls_that_wait_for_the_mutex_return() {
         seen.push(last.message);
         seen.sort_unstable();
         assert_eq!((seen, last.missed), (vec![1, 2, 3, 4], 3));
+    }
+    explore("two wait for the mutex", 370, Some(2), case);
+    explore("woken while the mutex is held", 370, Some(2), || {
+        waking_spuriously(case)
     });
+}
+
+/// The consumer can empty the queue and fall asleep after the Receive has found it full.
+#[test]
+fn receive_that_yields_wakes_the_consumer() {
+    for drive in [Drive::Thread, Drive::Task] {
+        both_ways("asleep during a receive", 60, None, move || {
+            let inbox = full_inbox();
+            let producer = spawn(&inbox, |inbox| inbox.receive(2));
+            let has_made_room = take(&inbox, drive) == Ok(1);
+            if has_made_room {
+                assert_eq!(take(&inbox, drive), Ok(2));
+            }
+            join(producer);
+            has_made_room
+        });
+    }
 }
 
 /// The queue is empty between R4 and R5, but the stream has not ended (BRC-S11).

@@ -35,7 +35,7 @@ pub(super) fn join<T>(thread: JoinHandle<T>) -> T {
     thread.join().expect("it ends")
 }
 
-fn take(inbox: &Inbox<u8>, drive: Drive) -> Result<u8, Stop> {
+pub(super) fn take(inbox: &Inbox<u8>, drive: Drive) -> Result<u8, Stop> {
     let taken = match drive {
         Drive::Thread => inbox.blocking_take(),
         Drive::Task => finish(Box::pin(inbox.take())).0,
@@ -116,6 +116,16 @@ fn batch_wakes_a_thread_or_a_task_for_each_message() {
         inbox.receive_batch(&mut vec![1, 2, 3]);
         assert!(threads.map(join).iter().all(Result::is_ok));
         assert_eq!(task.wakes(), 1);
+    });
+}
+
+#[test]
+fn batch_wakes_several_threads() {
+    explore("batch for threads", 120, Some(2), || {
+        let inbox = inbox();
+        let threads = [(); 2].map(|()| spawn(&inbox, |inbox| take(inbox, Drive::Thread)));
+        inbox.receive_batch(&mut vec![1, 2]);
+        assert!(threads.map(join).iter().all(Result::is_ok));
     });
 }
 
@@ -247,30 +257,40 @@ fn signal_wakes_its_thread_among_others() {
     explore("signal among threads", 125, Some(2), || {
         let inbox = inbox();
         let (consumer, signal) = inbox.with_signal();
+        let task = Waiting::on(&consumer);
         let [other, signalled] =
             [&inbox, &consumer].map(|it| spawn(it, |inbox| take(inbox, Drive::Thread)));
         signal.set(Reason::Cancelled);
         assert_eq!(join(signalled), Err(Stop::Caller(Reason::Cancelled)));
+        assert_eq!(task.wakes(), 1);
         inbox.receive(1);
         assert_eq!(join(other), Ok(1));
         assert_no_thread_is_counted(&inbox);
     });
 }
 
+/// Without a preemption, the other thread runs only once this one sleeps. A sleeper must then report why it was woken.
 #[test]
 fn cancellation_or_signal_ends_a_wait_with_a_timeout() {
     for stop in [Stop::Ended, Stop::Caller(Reason::Cancelled)] {
-        both_ways("stopped before the timeout", 11, None, move || {
-            let (inbox, signal) = inbox().with_signal();
-            let consumer = spawn(&inbox, |inbox| inbox.blocking_take_timeout(Duration::MAX));
-            match stop {
-                Stop::Ended => inbox.cancel(),
-                Stop::Caller(reason) => signal.set(reason),
-            }
-            let result = join(consumer);
-            assert!(result == Err(stop) || result == Err(Stop::Caller(Reason::Expired)));
-            result == Err(stop)
-        });
+        for (minimum, preemptions) in [(27, None), (2, Some(0))] {
+            both_ways(
+                "stopped before the timeout",
+                minimum,
+                preemptions,
+                move || {
+                    let (inbox, signal) = inbox().with_signal();
+                    let other = spawn(&inbox, move |inbox| match stop {
+                        Stop::Ended => inbox.cancel(),
+                        Stop::Caller(reason) => signal.set(reason),
+                    });
+                    let result = inbox.blocking_take_timeout(Duration::MAX);
+                    join(other);
+                    assert!(result == Err(stop) || result == Err(Stop::Caller(Reason::Expired)));
+                    result == Err(stop)
+                },
+            );
+        }
     }
 }
 
