@@ -6,7 +6,7 @@ use concord_checker::registry::{Named, NotExpressible, Source, Subject, System};
 use concord_model_harness::entry::{checking, presets, sampled};
 use concord_trace::{Reference, Replayed};
 
-use crate::{intervals, world};
+use crate::{formats, intervals, world};
 
 /// Pullsync's entry in the registry.
 pub const SYSTEM: System = System {
@@ -24,6 +24,10 @@ fn models() -> Vec<Box<dyn Subject>> {
         "Checks the current core's `IntervalSet` against a plain set of numbers.",
         [intervals::model()],
     );
+    models.extend(checking(
+        "Checks the current core's messages, addresses and stamps at their real sizes against the specification.",
+        [formats::model()],
+    ));
     models.extend(presets(world::presets::models()));
     models
 }

@@ -1,4 +1,4 @@
-//! Models of pullsync: a cluster that is searched and walked, and the interval set data structure.
+//! Models of pullsync: a cluster that is searched and walked, the interval set, and the formats of real nodes.
 
 #![cfg_attr(
     not(feature = "all"),
@@ -13,6 +13,8 @@
 
 #[cfg(feature = "all")]
 pub mod entry;
+#[cfg(feature = "all")]
+mod formats;
 #[cfg(feature = "all")]
 pub mod intervals;
 mod names;

@@ -86,6 +86,8 @@ pub(super) enum Action {
     Dial(u8, u8),
     Identify(u8, u8),
     Stall(u8, u8),
+    /// A stalled node delivers one chunk after all.
+    Trickle(u8, u8),
     Disconnect(u8, u8),
     Notice(u8, u8),
     Partition(u8, u8),
@@ -114,9 +116,12 @@ pub(super) enum Call {
     PutLatest(Mode),
     Restamp(Pick),
     Republish(Pick, Publication),
+    UploadSeries(Series),
     /// The deletion of a chunk, followed by the upload of its first version.
     Revert(Pick),
     Delete(Pick),
+    /// The deletion of a chunk that damage has destroyed.
+    DeleteLost,
     /// The first step of an eviction, in which the peers answer.
     Evict,
     Depth(u8),
@@ -136,6 +141,19 @@ pub(super) enum Publication {
     Tied,
     /// A newer stamp of the foreign batch.
     Foreign,
+}
+
+/// Several versions of the latest chunk in one upload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Series {
+    Rising,
+    /// The last version loses against the first, and another address lies between them.
+    Falling,
+    /// The last version loses only against the merge of the earlier ones.
+    Overtaken,
+    /// The last version loses, but differs only in trailing zeros.
+    Padded,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -166,6 +184,9 @@ pub(super) enum Restart {
     Often,
     AcceptBatch,
     SwapBatch,
+    /// A restart as an implementation that sends neither epochs nor fingerprints. Only a script takes it.
+    Downgrade,
+    Upgrade,
     Backup,
     Restore,
     LoseStore,
@@ -183,6 +204,7 @@ pub(super) enum Restart {
 pub(super) enum Loss {
     OldestChunk,
     OldestChunkAndPlaces,
+    OldestChunkAndIndex,
     NewestEntry,
     NewestChunkAndEntry,
     Format,
@@ -197,7 +219,7 @@ impl Restart {
         use Restart::*;
         matches!(
             self,
-            Clean | Backup | AcceptBatch | SwapBatch | AcceptLoss | Often
+            Clean | Backup | AcceptBatch | SwapBatch | AcceptLoss | Often | Downgrade | Upgrade
         )
     }
 
@@ -265,6 +287,8 @@ pub(super) enum Request {
     EmptyRange,
     OutOfTurn,
     RepeatedCancel,
+    RepeatedWant,
+    NegativeBin,
 }
 
 /// The streams of a link that have one purpose. Unlike a stream's ID, a lane keeps its meaning in a shrunk walk.
@@ -277,7 +301,7 @@ impl Lane {
     pub(super) const CANCEL: Self = Lane(1);
     /// The live exchanges in bin 1.
     pub(super) const LIVE: Self = Lane(3);
-    const REPAIR: Self = Lane(14);
+    pub(super) const REPAIR: Self = Lane(14);
     pub(super) const FOREIGN: Self = Lane(15);
 
     pub(super) fn has_worker(self) -> bool {
@@ -308,11 +332,11 @@ impl Action {
                 | Call::UploadPaidTwice
                 | Call::PutLatest(_)
                 | Call::Restamp(_) => "put",
-                Call::Republish(..) | Call::Revert(_) => "republish",
+                Call::Republish(..) | Call::UploadSeries(_) | Call::Revert(_) => "republish",
                 Call::UploadInvalid | Call::UploadZero | Call::Damage(..) | Call::Mend => {
                     "bad_record"
                 }
-                Call::Delete(_) => "delete",
+                Call::Delete(_) | Call::DeleteLost => "delete",
                 Call::Evict => "evict",
                 Call::Depth(_) => "depth",
                 Call::Close => "close",
@@ -341,7 +365,7 @@ impl Action {
             Action::Connect(..) => "connect",
             Action::Dial(..) => "dial",
             Action::Identify(..) => "identify",
-            Action::Stall(..) => "stall",
+            Action::Stall(..) | Action::Trickle(..) => "stall",
             Action::Disconnect(..) => "disconnect",
             Action::Notice(..) => "notice",
             Action::Partition(..) | Action::Join(..) => "partition",
@@ -350,7 +374,8 @@ impl Action {
         }
     }
 
-    /// Returns whether the action needs no large upload, further version or batch, cached chunk or other depth.
+    /// Returns whether the action needs no large upload, further version or batch, cached chunk or other depth, and
+    /// is no rarer form of another fault.
     pub(super) fn is_ordinary(self) -> bool {
         use Call::*;
         match self {
@@ -367,8 +392,13 @@ impl Action {
             ),
             Action::Restart(_, restart) => !matches!(
                 restart,
-                Restart::Often | Restart::AcceptBatch | Restart::SwapBatch
+                Restart::Often
+                    | Restart::AcceptBatch
+                    | Restart::SwapBatch
+                    | Restart::Salvage(Loss::OldestChunkAndIndex)
             ),
+            Action::Trickle(..)
+            | Action::Request(.., Request::RepeatedWant | Request::NegativeBin) => false,
             _ => true,
         }
     }
@@ -396,6 +426,7 @@ impl Action {
             | Dial(node, peer)
             | Identify(node, peer)
             | Stall(node, peer)
+            | Trickle(node, peer)
             | Disconnect(node, peer)
             | Notice(node, peer)
             | Partition(node, peer)
@@ -444,6 +475,10 @@ impl Display for Action {
             }
             Action::Identify(..) => write!(f, "{node} identifies the process of {peer}"),
             Action::Stall(..) => write!(f, "{node} stops delivering chunks to {peer}"),
+            Action::Trickle(..) => write!(
+                f,
+                "{node} sends {peer} one of the messages that it has withheld"
+            ),
             Action::Disconnect(..) => write!(f, "the connection of {node} and {peer} breaks"),
             Action::Notice(..) => {
                 write!(f, "{node} notices that a connection to {peer} has broken")
@@ -486,6 +521,10 @@ impl Display for Call {
                 f,
                 "deletes its {pick} chunk, and receives its first version"
             ),
+            Call::UploadSeries(_) => {
+                write!(f, "receives several versions of the latest chunk at once")
+            }
+            Call::DeleteLost => write!(f, "deletes a chunk that it has lost"),
             Call::Delete(pick) => write!(f, "deletes its {pick} chunk"),
             Call::Evict => write!(
                 f,
@@ -517,6 +556,8 @@ impl Display for Restart {
                 return write!(f, "restarts, and now accepts batch {FOREIGN_BATCH} too");
             }
             Restart::SwapBatch => "restarts, and now accepts the other one of the batches 1 and 2",
+            Restart::Downgrade => "restarts as an implementation without epochs and fingerprints",
+            Restart::Upgrade => "restarts as an implementation with epochs and fingerprints",
             Restart::Backup => "shuts down, is backed up, and restarts",
             Restart::Restore => "restarts from its backup",
             Restart::LoseStore => "restarts with an empty store",
@@ -534,6 +575,7 @@ impl Display for Loss {
         f.write_str(match self {
             Loss::OldestChunk => "its oldest chunk",
             Loss::OldestChunkAndPlaces => "its oldest chunk and its index by address",
+            Loss::OldestChunkAndIndex => "its oldest chunk and its index by ID",
             Loss::NewestEntry => "its cursors and its newest chunk's ID",
             Loss::NewestChunkAndEntry => "its cursors and any trace of its newest chunk",
             Loss::Format => "the record of its store's format",
@@ -654,6 +696,8 @@ impl Display for Request {
             Request::InvertedRange => "a request for an inverted range",
             Request::EmptyRange => "a request for an empty range",
             Request::OutOfTurn => "a request that repeats its ruid",
+            Request::RepeatedWant => "a request with two early wants",
+            Request::NegativeBin => "a request for a negative bin",
             Request::RepeatedCancel => "the same cancel twice",
         })
     }

@@ -5,6 +5,7 @@ use concord_pullsync::Mode;
 use super::Cluster;
 use super::action::{
     Action, Call, Damage, Fault, Focus, Loss, Operation, Pick, Publication, Request, Restart,
+    Series,
 };
 use super::network::Packet;
 use super::space::{BINS, FOREIGN_BATCH};
@@ -24,6 +25,10 @@ const CALLS: &[Call] = &[
     Call::PutLatest(Mode::Cache),
     Call::PutLatest(Mode::Sync),
     Call::PutLatest(Mode::Upload),
+    Call::UploadSeries(Series::Rising),
+    Call::UploadSeries(Series::Falling),
+    Call::UploadSeries(Series::Overtaken),
+    Call::UploadSeries(Series::Padded),
     Call::Close,
     Call::Snapshot,
     Call::Mistake,
@@ -44,7 +49,8 @@ const CALLS_ON_CHUNKS: &[Call] = &[
     Call::Damage(Pick::Newest, Damage::Missing),
     Call::Damage(Pick::Oldest, Damage::Oversized),
 ];
-const LOSSES: [Loss; 3] = [
+const LOSSES: [Loss; 4] = [
+    Loss::OldestChunkAndIndex,
     Loss::OldestChunkAndPlaces,
     Loss::NewestEntry,
     Loss::NewestChunkAndEntry,
@@ -110,6 +116,8 @@ impl Cluster {
                 EmptyRange,
                 OutOfTurn,
                 RepeatedCancel,
+                RepeatedWant,
+                NegativeBin,
             ];
             actions.extend(requests.map(|request| Action::Request(1, 0, request)));
         }
@@ -152,6 +160,8 @@ impl Cluster {
             !contents.chunks.is_empty() && host.eviction.is_none(),
         );
         list(call(&Call::Mend), host.store.damage.is_some());
+        list(call(&Call::DeleteLost), host.lost_chunk().is_some());
+        list(Action::Restart(node, Upgrade), host.is_downgraded);
         list(Action::Restart(node, Restore), host.backup.is_some());
         list(
             Action::Restart(node, AcceptBatch),
@@ -189,10 +199,13 @@ impl Cluster {
         }
     }
 
-    /// Returns the first stream whose idle timer runs.
+    /// Returns the stream whose idle timer fires next. All timers have one period, so they take turns.
     pub(super) fn timer(&self, node: u8) -> Option<u32> {
-        let mut streams = self.host(node).streams.open.iter();
-        streams.find_map(|(stream, open)| open.has_timer.then_some(*stream))
+        let streams = self.host(node).streams.open.iter();
+        let armed = streams.filter(|(_, open)| open.has_timer);
+        armed
+            .min_by_key(|(_, open)| open.periods)
+            .map(|(stream, _)| *stream)
     }
 
     /// Lists the steps by which closed nodes restart, and by which nodes connect.
@@ -256,6 +269,7 @@ impl Cluster {
                 Action::Stall(from, to),
                 link.is_connected && !link.is_stalled && self.hosts.len() > 2,
             );
+            list(Action::Trickle(from, to), !link.withheld.is_empty());
             list(
                 Action::Refuse(from, to),
                 link.packets.iter().any(Packet::is_open),

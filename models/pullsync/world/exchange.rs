@@ -8,6 +8,7 @@ use concord_pullsync::message::{Exchanged, Failure, Purpose};
 use concord_pullsync::puller::{Range, Worker};
 use concord_pullsync::{Chunk, Message, Mode, Output};
 
+use super::deferral::Deferred;
 use super::host::Observed;
 use super::properties::{CANCELS_FAILURES, EXCHANGE_OUTCOME};
 use super::space::{Names, batch, is_valid, show_peer};
@@ -29,9 +30,8 @@ pub(super) struct Outgoing {
     pub(super) range: Range,
     ruid: u32,
     pub(super) topmost: Option<u64>,
-    /// The topmost ID and the hashes of an offer whose answer the core has deferred.
-    deferred: Option<(u64, Vec<u8>)>,
-    outstanding: Vec<u8>,
+    pub(super) deferred: Option<Deferred>,
+    pub(super) outstanding: Vec<u8>,
     /// Whether the want has omitted an absent chunk that no client has deleted.
     is_partial: bool,
     pub(super) kept: Vec<Chunk<Names>>,
@@ -88,7 +88,7 @@ impl Display for Outgoing {
 /// The decisions about an offer that the oracle takes from the core's outputs. The invariants and the goals check them.
 #[derive(Default)]
 pub(super) struct Choices<'a> {
-    is_deferred: bool,
+    pub(super) is_deferred: bool,
     /// Whether the page is postponed. The want does not show that if it omits only other versions of indexed chunks.
     is_postponed: bool,
     /// The bits of the want, which may select other versions of indexed chunks, and omit chunks of other peers.
@@ -147,10 +147,6 @@ impl Outgoing {
                 },
                 None,
             ) if self.deferred.is_none() => {
-                if choices.is_deferred {
-                    self.deferred = Some((*topmost, hashes.clone()));
-                    return None;
-                }
                 self.topmost = Some(*topmost);
                 if !(self.range.from..=self.range.to.min(u64::MAX - 1)).contains(topmost) {
                     self.due = Some(Ending::Fatal);
@@ -198,19 +194,9 @@ impl Outgoing {
         reply
     }
 
-    /// Follows the timer of a deferred offer, and returns the required reply.
-    pub(super) fn resume(
-        &mut self,
-        choices: &Choices<'_>,
-        store: &Store,
-    ) -> Option<Message<Names>> {
-        let (topmost, hashes) = self.deferred.take()?;
-        let offer = Message::Offer {
-            topmost,
-            hashes,
-            fingerprints: Vec::new(),
-        };
-        self.receive(&offer, choices, store)
+    /// Returns whether the exchange has wanted a chunk, and has neither stored nor rejected it.
+    pub(super) fn is_fetching(&self, address: u8) -> bool {
+        self.outstanding.contains(&address) || self.kept.iter().any(|it| it.address == address)
     }
 
     fn want(&mut self, hashes: &[u8], chosen: &[u8], contents: &Contents) -> Message<Names> {

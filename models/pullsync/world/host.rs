@@ -7,7 +7,8 @@ use concord_checker::cluster::letter;
 use concord_model_harness::shared::Shared;
 use concord_model_harness::story;
 use concord_model_harness::world::{Violation, Witnessed, require};
-use concord_pullsync::error::Reason;
+use concord_pullsync::error::{ExchangeError, Reason, SealError};
+use concord_pullsync::message::Failure;
 use concord_pullsync::node::Running;
 use concord_pullsync::process::{self, Options};
 use concord_pullsync::puller::seal;
@@ -15,17 +16,17 @@ use concord_pullsync::{Chunk, Input, Message, Mode, Node, Output, Process, Setti
 use concord_search::model::MarkKind;
 
 use super::Cluster;
-use super::action::{Call, Operation, Pick, Publication, Restart};
+use super::action::{Call, Operation, Pick, Publication, Restart, Series};
 use super::drawing::{event, tell_struck};
 use super::eviction::{Answered, check_uploads_stay};
 use super::exchange::is_postponement;
-use super::network::{host_of, other_end};
-use super::properties::{DELETED_STAYS_DELETED, ONLY_VALID_STORED, REGISTRY_EXACT, UPLOADS_KEPT};
+use super::network::{host_of, opener, other_end};
+use super::properties::{DELETED_STAYS_DELETED, EXCHANGE_OUTCOME, ONLY_VALID_STORED, UPLOADS_KEPT};
 use super::pulling::{Cursors, Pulling};
 use super::serving::{PENDING_CANCELS, Serving};
 use super::space::{
     BINS, CORRUPT, FOREIGN_BATCH, INVALID, Names, PAYLOAD, PAYLOADS, USUAL_BATCHES, batch, batches,
-    serial, show_peer, stamp_of,
+    serial, stamp_of, unpadded,
 };
 use super::store::{Access, Store, Write};
 use super::streams::Streams;
@@ -33,6 +34,7 @@ use super::tables::Contents;
 use super::versions::{Summary, undeleted};
 use super::view::Clients;
 use super::wording::show_versions;
+use crate::names;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Host {
@@ -46,6 +48,8 @@ pub(super) struct Host {
     /// Whether the machine is down. Its next process exists already, but gets no input before it is up.
     pub(super) is_down: bool,
     pub(super) is_dead: bool,
+    /// Whether the node sends neither epochs nor fingerprints, like upstream's.
+    pub(super) is_downgraded: bool,
     pub(super) clients: Shared<Clients>,
     /// The number of processes so far.
     pub(super) life: u32,
@@ -120,6 +124,7 @@ impl Host {
             eviction: None,
             is_down: false,
             is_dead: false,
+            is_downgraded: false,
             clients: Shared::default(),
             life: 0,
             configured: Vec::new(),
@@ -141,6 +146,11 @@ impl Host {
             Pick::Newest => chunks.len() - 1,
         };
         chunks[index].clone()
+    }
+
+    /// Returns a chunk that damage has destroyed.
+    pub(super) fn lost_chunk(&self) -> Option<u8> {
+        self.store.contents.history.destroyed.keys().next().copied()
     }
 
     /// Returns the chunks that a client asks to evict.
@@ -171,8 +181,13 @@ impl Host {
         Chunk { data, stamp, ..old }
     }
 
-    /// Checks that the store holds an upload that the node has acknowledged.
-    fn check_upload(&self, node: u8, chunk: &Chunk<Names>) -> Result<(), Violation> {
+    /// Checks that the store holds a chunk that the node has acknowledged, given the later ones of its upload.
+    fn check_upload(
+        &self,
+        node: u8,
+        chunk: &Chunk<Names>,
+        later: &[Chunk<Names>],
+    ) -> Result<(), Violation> {
         // A real store fails after a damaged read, and acknowledges nothing.
         let is_damaged = (self.store.damage).is_some_and(|(address, _)| address == chunk.address);
         if is_damaged {
@@ -180,10 +195,13 @@ impl Host {
         }
         let held = self.store.contents.indexed_version(chunk.address);
         let batch = batch(chunk.stamp);
+        let is_replaced = later.iter().any(|other| other.address == chunk.address);
         require!(
             UPLOADS_KEPT,
-            held.is_some_and(|held| held.data == chunk.data
-                && held.serials[usize::from(batch)] >= Some(serial(chunk.stamp))),
+            held.is_some_and(
+                |held| (is_replaced || unpadded(held.data) == unpadded(chunk.data))
+                    && held.serials[usize::from(batch)] >= Some(serial(chunk.stamp))
+            ),
             "{} has acknowledged #{} as {}, but stores {}",
             letter(node),
             chunk.address,
@@ -206,8 +224,6 @@ pub(super) struct Oracles<'a> {
     /// Whether the core has written anything or postponed a page, or a fault has struck.
     has_progressed: bool,
     trusted: Option<Trusted>,
-    /// The peers that the core has forgotten.
-    forgotten: Vec<u8>,
 }
 
 /// The sets that a node relies on from now on.
@@ -231,10 +247,7 @@ impl Oracles<'_> {
             .then(|| self.pulling.clone());
         let old_store = access.store.clone();
         self.serving.follow(&input, self.witnessed);
-        let abandoned = self.streams.follow(&input);
-        if let Input::Disconnected { peer } = input {
-            self.forgotten.push(peer);
-        }
+        self.streams.follow(&input);
         let fetching = match input {
             Input::Message { stream, .. } => {
                 (core.fetches()).find_map(|(fetch, peer)| (*fetch == stream).then_some(*peer))
@@ -301,6 +314,7 @@ impl Oracles<'_> {
             violation
         };
         self.streams.check(&seen).map_err(located)?;
+        let pulled = Vec::from_iter(puts.clone().flatten().map(|chunk| chunk.address));
         if !self.is_upload {
             check_undeleted(puts.clone(), &old_store).map_err(located)?;
             for chunks in puts {
@@ -336,11 +350,10 @@ impl Oracles<'_> {
         }
 
         required.check(writes, &seen).map_err(located)?;
+        check_reports(node, &pulled, &old_store, &seen).map_err(located)?;
         self.pulling.check(&seen, self.witnessed).map_err(located)?;
         self.serving.check(&seen).map_err(located)?;
         all_outputs.extend(outputs);
-        // The shell drops these streams, which resets those whose connection is still up.
-        all_outputs.extend(abandoned.into_iter().map(|stream| Output::Reset { stream }));
         // A real node would exit. This one needs the topology to take effect, and each repetition uses up a fault.
         if is_change && fault.is_some() {
             self.step(access, core, input, all_outputs)?;
@@ -384,7 +397,6 @@ impl Cluster {
             is_upload: matches!(input, process::Input::Put { .. }),
             has_progressed: false,
             trusted: None,
-            forgotten: Vec::new(),
         });
         let mut outputs = Vec::new();
         host.process.step(&mut access, input.clone(), &mut outputs);
@@ -401,7 +413,6 @@ impl Cluster {
         let Oracles {
             has_progressed,
             trusted,
-            mut forgotten,
             ..
         } = access.oracles.expect("they were set above");
         if has_progressed || access.struck.get().is_some() {
@@ -433,17 +444,13 @@ impl Cluster {
                     self.check_repaired(node, missing)?;
                     witnessed.record("repair_ended", true);
                 }
-                process::Output::Cloned { .. } => witnessed.record("alias_pulled", true),
-                process::Output::Abandon { peer } => forgotten.retain(|other| *other != peer),
+                process::Output::Cloned { peer, alias } => {
+                    self.check_warning(node, peer, alias)?;
+                    witnessed.record("alias_pulled", true);
+                }
+                process::Output::Abandon { peer } => self.abandon(node, peer)?,
             }
         }
-        require!(
-            REGISTRY_EXACT,
-            forgotten.is_empty(),
-            "{} keeps the streams of {}, which it has forgotten",
-            letter(node),
-            show_peer(forgotten[0])
-        );
         // A deferred offer may be sealed after its process has ended. The next cursors then trigger this check.
         if let Some(Trusted { name, bins, stream }) = trusted
             && self.is_carried(stream)
@@ -499,10 +506,10 @@ impl Cluster {
                 },
                 Output::Placed(Ok(_)),
             ) => {
-                let host = self.host(node);
-                chunks
-                    .iter()
-                    .try_for_each(|chunk| host.check_upload(node, chunk))?;
+                for (index, chunk) in chunks.iter().enumerate() {
+                    self.host(node)
+                        .check_upload(node, chunk, &chunks[index + 1..])?;
+                }
             }
             (_, Output::Placed(Err(StoreError::Superseded(_)))) => {
                 story::outcome(&"but the call is refused, because a newer payload is stored");
@@ -556,6 +563,10 @@ impl Cluster {
             Call::Republish(pick, publication) => {
                 put(Mode::Upload, vec![host.republished(pick, publication)])
             }
+            Call::UploadSeries(series) => put(Mode::Upload, self.series(series)),
+            Call::DeleteLost => process::Input::Delete {
+                address: host.lost_chunk().expect("a chunk is lost"),
+            },
             Call::Revert(pick) => {
                 let address = host.pick(pick).address;
                 self.input(node, process::Input::Delete { address }, witnessed)?;
@@ -611,6 +622,31 @@ impl Cluster {
         addresses.take(count.into()).collect()
     }
 
+    /// Returns the chunks of an upload with several versions.
+    pub(super) fn series(&self, series: Series) -> Vec<Chunk<Names>> {
+        let latest = self.latest_chunk.max(1);
+        let version = |data, batch, serial| Chunk {
+            address: latest,
+            data,
+            stamp: stamp_of(batch, serial),
+        };
+        let other = Chunk {
+            address: latest % self.chunks + 1,
+            ..version(1, 0, 0)
+        };
+        match series {
+            Series::Rising => vec![version(3, 1, 1), version(1, 0, 2)],
+            Series::Falling => vec![version(2, 0, 1), other, version(1, 0, 0)],
+            Series::Overtaken => vec![
+                version(1, 0, 0),
+                version(2, 0, 2),
+                version(2, 1, 0),
+                version(1, 1, 1),
+            ],
+            Series::Padded => vec![version(3, 0, 1), version(2, 0, 1)],
+        }
+    }
+
     fn new_chunks(&mut self, count: u8, data: u8, stamp: u8) -> Vec<Chunk<Names>> {
         let mut chunks = Vec::new();
         for address in self.next_addresses(count) {
@@ -637,6 +673,58 @@ fn comes_from_peer(input: &process::Input<Names>) -> bool {
 pub(super) fn has_cursors(core: &Node<Names>, peer: u8) -> bool {
     let mut tracked = core.puller().tracked();
     tracked.any(|(name, cursors)| *name == peer && cursors.is_some())
+}
+
+/// Checks that a step reports the chunks that its exchanges have added, and any failure of the store.
+fn check_reports(
+    node: u8,
+    stored: &[u8],
+    before: &Store,
+    seen: &Observed<'_>,
+) -> Result<(), Violation> {
+    let mut received = Vec::new();
+    let mut reports_failure = false;
+    for output in seen.outputs {
+        match output {
+            Output::Received { addresses } => received.extend_from_slice(addresses),
+            Output::Failed(_)
+            | Output::Placed(Err(_))
+            | Output::Deleted(Err(_))
+            | Output::Evicted(Err(_)) => reports_failure = true,
+            Output::Exchanged(report) => {
+                reports_failure |= matches!(
+                    report.result,
+                    Err(Failure::Exchange(ExchangeError::Store(_))
+                        | Failure::Seal(SealError::Store(_)))
+                );
+            }
+            // A handler has only its peer to tell.
+            Output::Reset { stream } => reports_failure |= opener(*stream) != node,
+            _ => {}
+        }
+    }
+    require!(
+        EXCHANGE_OUTCOME,
+        reports_failure || !seen.has_failed,
+        "the store has failed, but nothing reports that"
+    );
+    let mut added = Vec::new();
+    for &address in stored
+        .iter()
+        .filter(|_| !matches!(seen.input, Input::Put { .. }))
+    {
+        if !before.contents.is_indexed(address) && !added.contains(&address) {
+            added.push(address);
+        }
+    }
+    require!(
+        EXCHANGE_OUTCOME,
+        received == added,
+        "{{{}}} are reported as received, expected {{{}}}",
+        names::chunks(&received),
+        names::chunks(&added)
+    );
+    Ok(())
 }
 
 /// Checks that the puts of one step, which do not come from a client, bring back no deleted version.

@@ -7,6 +7,7 @@
 //! walk can go on after they have disagreed.
 
 mod action;
+mod deferral;
 mod drawing;
 mod enabled;
 mod eviction;
@@ -309,6 +310,7 @@ impl World for Cluster {
             Action::Dial(one, other) => self.dial(one, other, witnessed)?,
             Action::Identify(node, peer) => self.identify(node, peer, witnessed)?,
             Action::Stall(from, to) => self.stall(from, to),
+            Action::Trickle(from, to) => self.trickle(from, to),
             Action::Disconnect(one, other) => {
                 self.tell_both(MarkKind::Fault, one, other);
                 self.disconnect(one, other);

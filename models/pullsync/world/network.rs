@@ -6,6 +6,7 @@ use concord_model_harness::world::{Violation, Witnessed, require};
 use concord_pullsync::error::Reason;
 use concord_pullsync::message::Protocol;
 use concord_pullsync::process::{Connection, Input, Opening};
+use concord_pullsync::wire::Kind;
 use concord_pullsync::{Message, Output};
 use concord_search::model::MarkKind;
 
@@ -31,6 +32,9 @@ pub(super) struct Link {
     pub(super) is_identified: bool,
     /// Whether the sender withholds its deliveries until the connection breaks. No timeout has to end that.
     pub(super) is_stalled: bool,
+    pub(super) withheld: Vec<Packet>,
+    /// The connection on which the sender has last warned that the receiver is a clone.
+    pub(super) warned_on: Option<u64>,
     /// The number of connections so far, which identifies the latest one.
     connections: u32,
     /// The broken connections that the sender has yet to notice.
@@ -149,10 +153,17 @@ impl Cluster {
                 mut message,
             } => {
                 check_codec(&message, stream as usize >> 8)?;
-                if let (Some("versions_ignored"), Message::Offer { fingerprints, .. }) =
-                    (self.variant, &mut message)
-                {
-                    fingerprints.clear();
+                let is_downgraded = self.host(node).is_downgraded;
+                match &mut message {
+                    Message::Offer { fingerprints, .. }
+                        if is_downgraded || self.variant == Some("versions_ignored") =>
+                    {
+                        fingerprints.clear()
+                    }
+                    Message::AckWithEpochs { cursors, .. } if is_downgraded => {
+                        message = Message::ack(cursors.clone(), Vec::new())
+                    }
+                    _ => {}
                 }
                 (stream, Packet::Message(stream, message))
             }
@@ -165,11 +176,37 @@ impl Cluster {
         if self.is_carried(stream) && !is_withheld {
             packet.tell_sent(node, peer);
             self.link_mut(node, peer).packets.push(packet);
-        } else if !packet.is_bookkeeping() {
+            return Ok(());
+        }
+        if !packet.is_bookkeeping() {
             packet.tell_sent(node, peer);
             packet.tell(MarkKind::Lost, node, peer);
         }
+        if self.is_carried(stream) {
+            self.link_mut(node, peer).withheld.push(packet);
+        }
         Ok(())
+    }
+
+    /// Drops the streams of the peer with this name, which resets those whose connection is still up.
+    pub(super) fn abandon(&mut self, node: u8, name: u8) -> Result<(), Violation> {
+        let mut dropped = Vec::new();
+        self.host_mut(node).streams.open.retain(|stream, open| {
+            dropped.extend((open.peer == name).then_some(*stream));
+            open.peer != name
+        });
+        // A repair that has not ended its page by itself loses its stream too.
+        for peer in self
+            .nodes()
+            .filter(|peer| self.host(*peer).store.overlay == name)
+        {
+            let serial = self.link(node, peer).opened[usize::from(Lane::REPAIR.0)];
+            let stream = stream_id(serial.into(), Lane::REPAIR, node, peer);
+            dropped.extend(self.host(node).process.expects(&stream).and(Some(stream)));
+        }
+        dropped
+            .into_iter()
+            .try_for_each(|stream| self.perform(node, Output::Reset { stream }))
     }
 
     /// Returns whether the connection of a stream is still up.
@@ -182,15 +219,23 @@ impl Cluster {
 
     pub(super) fn stall(&mut self, from: u8, to: u8) {
         event(MarkKind::Fault, from);
-        self.link_mut(from, to).is_stalled = true;
-        self.lose_packets(from, to, |packet| packet.is_withheld(from));
+        let withheld = self.lose_packets(from, to, |packet| packet.is_withheld(from));
+        let link = self.link_mut(from, to);
+        link.is_stalled = true;
+        link.withheld = withheld;
     }
 
-    fn lose_packets(&mut self, from: u8, to: u8, is_lost: impl Fn(&Packet) -> bool) {
+    pub(super) fn trickle(&mut self, from: u8, to: u8) {
+        let link = self.link_mut(from, to);
+        let packet = link.withheld.remove(0);
+        packet.tell_sent(from, to);
+        link.packets.push(packet);
+    }
+
+    fn lose_packets(&mut self, from: u8, to: u8, is_lost: impl Fn(&Packet) -> bool) -> Vec<Packet> {
         let packets = &mut self.link_mut(from, to).packets;
-        for packet in packets.extract_if(.., |packet| is_lost(packet)) {
-            packet.tell(MarkKind::Lost, from, to);
-        }
+        let lost = packets.extract_if(.., |packet| is_lost(packet));
+        Vec::from_iter(lost.inspect(|packet| packet.tell(MarkKind::Lost, from, to)))
     }
 
     /// Returns the request ID for the latest stream of a lane. It collides with those of other nodes, but those of a node
@@ -217,17 +262,51 @@ impl Cluster {
     ) -> Result<(), Violation> {
         match packet {
             Packet::Open(opening) => self.finish_opening(from, opening, witnessed),
-            Packet::Message(stream, message) => {
-                let fingerprints = match &message {
-                    Message::Offer { fingerprints, .. } => fingerprints.clone(),
-                    _ => Vec::new(),
-                };
-                self.input(to, Input::Message { stream, message }, witnessed)?;
-                self.check_wanted_versions(to, from, stream, &fingerprints)
-            }
+            Packet::Message(stream, message) => self.receive(from, to, stream, message, witnessed),
             Packet::End(stream, reason) => {
                 self.input(to, Input::Ended { stream, reason }, witnessed)
             }
+        }
+    }
+
+    fn receive(
+        &mut self,
+        from: u8,
+        to: u8,
+        stream: u32,
+        message: Message<Names>,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        let offer = match &message {
+            Message::Offer {
+                hashes,
+                fingerprints,
+                ..
+            } => Some((hashes.clone(), fingerprints.clone())),
+            _ => None,
+        };
+        // A real node decodes the kind that its process expects. Only a repair does not check that again by itself.
+        let is_search = lane(stream) == Lane::REPAIR && opener(stream) == to;
+        let kind = if offer.is_some() {
+            Kind::Offer
+        } else {
+            Kind::Delivery
+        };
+        if is_search && self.host(to).process.expects(&stream) != Some(kind) {
+            let reason = Reason::Malformed;
+            return self.input(to, Input::Ended { stream, reason }, witnessed);
+        }
+        let needless = offer
+            .as_ref()
+            .filter(|_| is_search)
+            .map(|(hashes, _)| self.needless_chunks(to, from, hashes));
+        self.input(to, Input::Message { stream, message }, witnessed)?;
+        match (needless, offer) {
+            (Some(needless), _) => self.check_search_want(to, from, stream, &needless),
+            (_, Some((_, fingerprints))) => {
+                self.check_wanted_versions(to, from, stream, &fingerprints)
+            }
+            _ => Ok(()),
         }
     }
 
@@ -412,7 +491,9 @@ impl Cluster {
         let store = &self.host(peer).store;
         let cursors = store.contents.cursors.to_vec();
         let promised = store.damage.is_none().then(|| cursors.clone());
-        let answer = Message::ack(cursors, store.contents.epochs.to_vec());
+        let mut epochs = store.contents.epochs.to_vec();
+        epochs.retain(|_| !self.host(peer).is_downgraded);
+        let answer = Message::ack(cursors, epochs);
         let mut connection =
             Connection::identify(store.overlay, number, answer).expect("the answer is valid");
         let host = self.host(node);
@@ -448,6 +529,7 @@ impl Cluster {
             link.is_connected = false;
             link.is_identified = false;
             link.is_stalled = false;
+            link.withheld.clear();
             link.promised = None;
             self.lose_packets(from, to, |packet| !packet.is_open());
         }
@@ -464,6 +546,7 @@ impl Cluster {
             self.disconnect(node, peer);
             let link = self.link_mut(node, peer);
             link.lingering.clear();
+            link.warned_on = None;
             link.packets.clear();
         }
     }
@@ -559,6 +642,13 @@ impl Cluster {
             Request::EarlyWant | Request::ResetAfterWant => pull(1, next, next + 1, &[0xff]),
             Request::ShortWant => pull(1, 1, next, &[]),
             Request::InvalidBin => pull(32, 1, 1, &[]),
+            // The lowest byte of this number is a valid bin.
+            Request::NegativeBin => pull(-255, 1, 1, &[1]),
+            Request::RepeatedWant => {
+                let mut messages = pull(1, next, next + 1, &[0xff]);
+                messages.push(messages[2].clone());
+                messages
+            }
             Request::InvertedRange => pull(1, 2, 1, &[]),
             Request::EmptyRange => pull(1, 0, 0, &[]),
             Request::OutOfTurn => vec![Message::Ruid { ruid }; 2],

@@ -5,11 +5,11 @@
 
 use concord_checker::registry::{Precompiled, Status, Variant};
 use concord_model_harness::view::Observable;
-use concord_model_harness::world::preset::{self, Script};
+use concord_model_harness::world::preset::{self, Script, Searched as _};
 use concord_pullsync::Mode;
 
 use super::action::Action::{Call as At, Restart as Restarts};
-use super::action::{Action, Call, Loss, Pick, Publication, Restart};
+use super::action::{Action, Call, Fault, Loss, Operation, Pick, Publication, Restart};
 use super::properties::*;
 use super::{Cluster, SNAPSHOT_TRUSTED};
 use crate::reading::Pullsync;
@@ -29,6 +29,11 @@ pub fn models() -> Vec<(
 )> {
     let presets = [
         repairs(),
+        upgrades(),
+        recoveries(),
+        queues(),
+        tombstones(),
+        mishaps(),
         uploaders(),
         batches(),
         damage(),
@@ -178,8 +183,8 @@ fn removals() -> Preset {
             fill(script);
         },
     )
-    .only("no call uploads more than one chunk", |_, action| {
-        !matches!(action, At(_, Call::Upload(2..) | Call::UploadForeign))
+    .only("no call uploads more than one chunk or payload", |_, action| {
+        !matches!(action, At(_, Call::Upload(2..) | Call::UploadForeign | Call::UploadSeries(_)))
     })
     .reaches("chunk_withheld", &[DELIVERS_WANTED])
     .reaches("confirmed_chunk_evicted", &[LAST_COPY_KEPT])
@@ -277,9 +282,9 @@ fn damage() -> Preset {
         script.take(At(A, Call::Upload(20)))
     })
     .only(
-        "only a has invalid or damaged chunks, receives uploads or loses its store",
+        "only a has invalid or damaged chunks, receives uploads, evicts or loses its store",
         |_, action| match action {
-            At(A, Call::Upload(4) | Call::PutLatest(Mode::Upload))
+            At(A, Call::Upload(4) | Call::PutLatest(Mode::Upload) | Call::Evict)
             | Restarts(A, Restart::LoseStore) => true,
             At(A, _) => action.kind() == "bad_record",
             _ => false,
@@ -318,7 +323,7 @@ fn cancels() -> Preset {
         |_, action| {
             matches!(
                 action,
-                At(A, Call::Upload(1) | Call::Evict | Call::Close)
+                At(A, Call::Upload(1 | 4) | Call::Evict | Call::Close)
                     | Action::Request(..)
                     | Action::Expire(_)
                     | Action::Disconnect(A, C)
@@ -429,7 +434,7 @@ fn rebuilds() -> Preset {
         |_, action| {
             matches!(
                 action,
-                At(A, Call::Delete(Pick::Oldest) | Call::Evict)
+                At(A, Call::Delete(Pick::Oldest) | Call::DeleteLost | Call::Evict)
                     | At(B, Call::Restamp(Pick::Oldest))
                     | Restarts(A, Restart::Salvage(_) | Restart::AcceptLoss)
                     | Restarts(_, Restart::Rebuild)
@@ -509,7 +514,6 @@ fn neighbours() -> Preset {
                 At(A, Call::Upload(1 | 4) | Call::Republish(Pick::Newest, Publication::Newer))
                     | At(B, Call::Upload(4)) | At(C, Call::Evict)
                     | Action::Stall(_, C)
-
                     | Action::Partition(A, C)
             )
         },
@@ -536,11 +540,14 @@ fn deferrals() -> Preset {
         },
     )
     .only(
-        "the only calls and faults are calls at c, deletions at b, timeouts at c, and faults of the connections to c",
+        "the only calls and faults are calls at c, deletions at b, timeouts at c, faults of the connections to c, and a \
+        failed read of a set",
         |_, action| {
             matches!(
                 action,
-                At(C, Call::Evict | Call::Close | Call::Depth(3) | Call::PutLatest(Mode::Upload))
+                Action::Inject(Fault { operation: Operation::ReadSet, after: 0, .. })
+                    | Action::Trickle(A, C)
+                    | At(C, Call::Evict | Call::Close | Call::Depth(3) | Call::PutLatest(Mode::Upload))
                     | At(B, Call::Delete(Pick::Newest))
                     | Action::Expire(C)
                     | Action::EarlyRetry(C)
@@ -551,4 +558,139 @@ fn deferrals() -> Preset {
         },
     )
     .reaches("deferred_then_fetched", &[FETCHED_FROM_ONE_PEER, SLOW_PEER_ISOLATED])
+}
+
+fn queues() -> Preset {
+    Preset::new(
+        "pullsync/queues",
+        "Checks the current core while the offers of two peers wait at c for a third peer, which is slow.",
+        &[("events", 2), ("preemptions", 1), ("replicas", 4)],
+    )
+    .full(&[("events", 3)])
+    .after(
+        "all nodes pull the bins from 1, a withholds two chunks from c, and c has deferred the others' offers of them",
+        |script| {
+            let third = third(script);
+            set_depth(script, 1);
+            script.take(Action::Join(A, third));
+            script.settle();
+            script.take(Action::Stall(A, third));
+            script.take(At(A, Call::Upload(2)));
+            // The other nodes sync first, and then the retry brings their offers again.
+            for _ in 0..100 {
+                let core = script.world().host(third).core();
+                let deferred = core.exchanges().filter(|(stream, _)| core.is_deferred(stream));
+                let mut steps = Vec::new();
+                script.world().protocol(true, &mut steps);
+                match steps.first() {
+                    Some(&step) if deferred.count() < 2 => script.take(step),
+                    _ => break,
+                }
+            }
+        },
+    )
+    .only("the only faults are that a delivers one chunk or breaks its connection to c, and that b stalls too", |_, action| {
+        matches!(action, Action::Trickle(A, C) | Action::Disconnect(A, C) | Action::Stall(B, C))
+    })
+    .reaches("deferred_then_fetched", &[FETCHED_FROM_ONE_PEER, EXCHANGE_OUTCOME])
+}
+
+fn recoveries() -> Preset {
+    Preset::new(
+        "pullsync/recoveries",
+        "Checks the current core while a repair searches one peer twice, and another that it does not wait for.",
+        &[("connections", 2), ("preemptions", 1), ("replicas", 4)],
+    )
+    .full(&[("preemptions", 2)])
+    .after(
+        "all nodes pull only bin 3, a has lost a chunk and has searched b, their connection has broken, and the last \
+        node is no configured peer of a",
+        |script| {
+            let last = script.world().nodes().end - 1;
+            script.take(At(A, Call::Upload(2)));
+            script.settle();
+            set_depth(script, 3);
+            script.take(Action::Partition(A, last));
+            script.take(Action::Join(A, third(script)));
+            script.settle();
+            script.take(Restarts(A, Restart::Rebuild));
+            script.take(Action::Connect(A, B));
+            script.take(Action::Settle(A, B));
+            script.take(Action::Disconnect(A, B));
+            script.take(Action::Join(A, last));
+        },
+    )
+    .only("the only faults are broken connections", |_, action| matches!(action, Action::Disconnect(..)))
+    .reaches("repair_ended", &[REPAIR_RESTORES])
+}
+
+fn upgrades() -> Preset {
+    Preset::new(
+        "pullsync/upgrades",
+        "Checks the current core with a peer that sends neither epochs nor fingerprints, as upstream's nodes do.",
+        &[("events", 3), ("preemptions", 0)],
+    )
+    .full(&[("events", 4)])
+    .after("all nodes start with four chunks, and a has just restarted without epochs and fingerprints", |script| {
+        sync(script);
+        script.take(Restarts(A, Restart::Downgrade));
+    })
+    .only(
+        "only a restarts, only b deletes or evicts, and a receives uploads only while it is connected, because b would \
+        otherwise miss the loss of its store",
+        |cluster, action| match action {
+            At(A, Call::Upload(4)) => cluster.link(A, B).is_connected,
+            At(B, Call::Delete(Pick::Oldest) | Call::Evict) | Restarts(A, Restart::Upgrade | Restart::LoseStore) => true,
+            _ => false,
+        },
+    )
+    .reaches("several_bins_reset", &[SEALED_IMPLIES_PRESENT])
+}
+
+fn tombstones() -> Preset {
+    Preset::new(
+        "pullsync/tombstones",
+        "Checks the current core while b deletes, caches and loses a chunk, of which a gets further versions.",
+        &[("events", 4), ("preemptions", 0)],
+    )
+    .full(&[("events", 5)])
+    .after("all nodes start with the one chunk that was uploaded to a", |script| {
+        script.take(At(A, Call::Upload(1)));
+        script.settle();
+    })
+    .only("only a receives other payloads and stamps, and only b deletes, caches, evicts or is rebuilt", |_, action| {
+        matches!(
+            action,
+            At(A, Call::Republish(Pick::Newest, Publication::Newer | Publication::Tied) | Call::Restamp(Pick::Newest))
+                | At(B, Call::Delete(Pick::Newest) | Call::PutLatest(Mode::Cache) | Call::Evict)
+                | Restarts(B, Restart::Salvage(Loss::NewestEntry))
+        )
+    })
+    .reaches("deleted_chunk_offered", &[DELETED_STAYS_DELETED])
+}
+
+fn mishaps() -> Preset {
+    Preset::new(
+        "pullsync/mishaps",
+        "Checks the current core while its store fails just as an exchange breaks or gets a forged reply.",
+        &[("faults", 1), ("preemptions", 1), ("store_errors", 1)],
+    )
+    .full(&[("faults", 2)])
+    .after("the nodes start connected and pull only the bins from 2, and a has just received eight chunks", |script| {
+        set_depth(script, 2);
+        script.settle();
+        script.take(At(A, Call::Upload(8)));
+    })
+    .only(
+        "a store fails only to read its sets or to write chunks, and the other faults concern the messages from a to b",
+        |cluster, action| match action {
+            Action::Inject(fault) => {
+                cluster.faults.is_empty() && fault.after == 0 && matches!(fault.operation, Operation::Put | Operation::ReadSet)
+            }
+            // The other order of the two faults leads to the same states.
+            Action::Forge(A, B, _) | Action::Timeout(A, B, _) | Action::Disconnect(..) => !cluster.faults.is_empty(),
+            _ => false,
+        },
+    )
+    .reaches("partial_page_stored", &[EXCHANGE_OUTCOME])
 }

@@ -11,7 +11,7 @@ use concord_pullsync::puller::Worker;
 use super::Cluster;
 use super::host::has_cursors;
 use super::network::{host_of, opener, other_end};
-use super::space::{BINS, Names, order, show_peer};
+use super::space::{BINS, Names, order, overlay_of, show_peer};
 use super::wording::show_stream;
 
 pub(super) const SEALED_IMPLIES_PRESENT: Requirement = Requirement {
@@ -46,14 +46,16 @@ pub(super) const REQUESTS_MISSING_ONLY: Requirement = Requirement {
     name: "requests_missing_only",
     ids: "fetched_once wanted_subset_offered",
     statement: comparison!(
-        "A puller requests only unsealed IDs, and wants no offered chunk twice, nor a version that it holds."
+        "A puller requests only unsealed IDs, and wants no offered chunk twice, nor a version that it holds or has \
+        deleted. A repair wants only lost chunks."
     ),
 };
 pub(super) const EXCHANGE_OUTCOME: Requirement = Requirement {
     name: "exchange_outcome",
     ids: "",
     statement: comparison!(
-        "An exchange ends exactly when it is complete, broken or stopped, and reports its true result."
+        "An exchange waits for other peers as long as it must, and ends exactly when it is complete, broken or \
+        stopped. A node reports its true results, and each failure of its store."
     ),
 };
 pub(super) const CANCELS_FAILURES: Requirement = Requirement {
@@ -99,8 +101,7 @@ pub(super) const REGISTRY_EXACT: Requirement = Requirement {
     name: "registry_exact",
     ids: "registry_exact no_leaked_handler",
     statement: comparison!(
-        "A server keeps exactly the running handlers and the latest unmatched cancels, and has the streams \
-        of a forgotten peer dropped."
+        "A server keeps exactly the running handlers and the latest unmatched cancels."
     ),
 };
 pub(super) const CODEC_ROUND_TRIP: Requirement = Requirement {
@@ -133,7 +134,7 @@ pub(super) const UPLOADS_NOT_EVICTED: Requirement = Requirement {
 pub(super) const LAST_COPY_KEPT: Requirement = Requirement {
     name: "last_copy_kept",
     ids: "last_copy_kept",
-    statement: "An eviction deletes only a payload that a peer held as an upload when it answered, and lists the \
+    statement: "An eviction deletes only a version that a peer held as an upload when it answered, and lists the \
         requested chunks that stay.",
 };
 pub(super) const DELETED_STAYS_DELETED: Requirement = Requirement {
@@ -156,7 +157,7 @@ pub(super) const NAMES_IDENTIFY_PROCESSES: Requirement = Requirement {
     name: "names_identify_processes",
     ids: "",
     statement: "A node uses a new stream only under the name of the process at its other end, even if a clone has \
-        connected since the stream was requested.",
+        connected since the stream was requested. It warns once when it pulls from an alias.",
 };
 pub(super) const VERSIONS_CONVERGE: Requirement = Requirement {
     name: "versions_converge",
@@ -288,7 +289,44 @@ impl Cluster {
                 letter(peer),
                 show_peer(open.peer)
             );
+            let is_alias = open.peer != overlay_of(open.peer);
+            require!(
+                NAMES_IDENTIFY_PROCESSES,
+                !is_alias || open.pulled.is_none() || self.link(node, peer).warned_on.is_some(),
+                "{} pulls from {} without a warning",
+                letter(node),
+                show_peer(open.peer)
+            );
         }
+        Ok(())
+    }
+
+    /// Checks a node's warning that it pulls from a further process of `overlay` (spec 9.6).
+    pub(super) fn check_warning(
+        &mut self,
+        node: u8,
+        overlay: u8,
+        alias: u8,
+    ) -> Result<(), Violation> {
+        let connection = self
+            .host(node)
+            .process
+            .peers()
+            .find(|(name, _)| *name == alias);
+        let is_first = connection.is_some_and(|(_, number)| {
+            self.link_mut(node, host_of(number))
+                .warned_on
+                .replace(number)
+                != Some(number)
+        });
+        require!(
+            NAMES_IDENTIFY_PROCESSES,
+            is_first && alias != overlay && overlay_of(alias) == overlay,
+            "{} warns that {} is a clone of {}, which it is not, or has warned of it before",
+            letter(node),
+            show_peer(alias),
+            show_peer(overlay)
+        );
         Ok(())
     }
 

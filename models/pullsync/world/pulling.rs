@@ -11,6 +11,7 @@ use concord_pullsync::message::{Exchanged, Failure, Purpose};
 use concord_pullsync::puller::{Range, Worker, WorkerState};
 use concord_pullsync::{Input, Message, Mode, Output};
 
+use super::deferral::Deferred;
 use super::exchange::{Choices, Ending, Outgoing, WorkerKey};
 use super::host::Observed;
 use super::properties::{
@@ -56,6 +57,8 @@ impl Display for Cursors {
 pub(super) struct Required {
     writes: Vec<Write>,
     messages: Vec<Message<Names>>,
+    /// The number of periods by which the answer to a deferred offer is too early.
+    skipped_periods: usize,
     /// The peer whose cursors have arrived.
     pub(super) fetched: Option<u8>,
 }
@@ -77,7 +80,7 @@ impl Pulling {
             Input::Put {
                 mode: Mode::Upload,
                 chunks,
-            } if chunks.iter().any(|chunk| store.supersedes(chunk)) => {}
+            } if store.supersedes(chunks) => {}
             Input::Put { mode, chunks } => required.writes.push(Write::Put(*mode, chunks.clone())),
             Input::Delete { address } => required.writes.push(Write::Delete(*address)),
             Input::Evict { .. } => {
@@ -113,11 +116,20 @@ impl Pulling {
                 self.end_opening(*peer, *purpose);
             }
             Input::Message { stream, message } => {
-                if let Some(exchange) = self.exchanges.get_mut(stream) {
-                    let choices = Choices::new(*stream, outputs);
-                    required
+                let choices = Choices::new(*stream, outputs);
+                match self.exchanges.get_mut(stream) {
+                    Some(_) if choices.is_deferred => {
+                        required = self.follow_wait(
+                            *stream,
+                            Deferred::new(message.clone()),
+                            &choices,
+                            store,
+                        );
+                    }
+                    Some(exchange) => required
                         .messages
-                        .extend(exchange.receive(message, &choices, store));
+                        .extend(exchange.receive(message, &choices, store)),
+                    None => {}
                 }
                 match (self.end_fetch(*stream), message) {
                     (Some(peer), Message::Ack { cursors }) => {
@@ -130,9 +142,13 @@ impl Pulling {
                 }
             }
             Input::Idle { stream } => {
-                if let Some(exchange) = self.exchanges.get_mut(stream) {
-                    let choices = Choices::new(*stream, outputs);
-                    required.messages.extend(exchange.resume(&choices, store));
+                if let Some(deferred) = self
+                    .exchanges
+                    .get_mut(stream)
+                    .and_then(|it| it.deferred.take())
+                {
+                    required =
+                        self.follow_wait(*stream, deferred, &Choices::new(*stream, outputs), store);
                 }
             }
             Input::Ended { stream, reason } => {
@@ -166,6 +182,36 @@ impl Pulling {
                 .writes
                 .extend(addresses.iter().copied().map(Write::Evict));
         }
+        required
+    }
+
+    /// Follows the exchange on a stream while it looks at a deferred offer.
+    fn follow_wait(
+        &mut self,
+        stream: u32,
+        mut deferred: Deferred,
+        choices: &Choices<'_>,
+        store: &Store,
+    ) -> Required {
+        let mut required = Required::default();
+        let mut own = self
+            .exchanges
+            .remove(&stream)
+            .expect("the stream has an exchange");
+        let rivals = self
+            .exchanges
+            .values()
+            .filter(|it| it.key.peer != own.key.peer);
+        deferred.follow(&Vec::from_iter(rivals), store);
+        if choices.is_deferred {
+            own.deferred = Some(deferred);
+        } else {
+            required.skipped_periods = deferred.periods_left;
+            required
+                .messages
+                .extend(own.receive(&deferred.offer, choices, store));
+        }
+        self.exchanges.insert(stream, own);
         required
     }
 
@@ -336,17 +382,6 @@ impl Pulling {
                     peer,
                     purpose: Purpose::Pull { bin, worker, range },
                 } => self.check_start(WorkerKey { peer, bin, worker }, range, seen)?,
-                Output::Received { ref addresses } => {
-                    let are_stored = addresses.iter().all(|address| {
-                        seen.evicts(*address) || seen.store.contents.is_indexed(*address)
-                    });
-                    require!(
-                        EXCHANGE_OUTCOME,
-                        are_stored,
-                        "{{{}}} are reported as received, but not all are stored",
-                        names::chunks(addresses)
-                    );
-                }
                 _ => {}
             }
         }
@@ -533,6 +568,12 @@ impl Required {
         mut writes: Vec<Write>,
         seen: &Observed<'_>,
     ) -> Result<(), Violation> {
+        require!(
+            EXCHANGE_OUTCOME,
+            self.skipped_periods == 0 || seen.has_failed,
+            "a deferred offer is answered {} periods before its wait for other peers ends",
+            self.skipped_periods
+        );
         if let Input::Evict { .. } = seen.input {
             self.writes
                 .retain(|write| !matches!(write, Write::Evict(address) if !seen.evicts(*address)));

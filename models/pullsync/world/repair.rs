@@ -2,10 +2,13 @@
 
 use concord_checker::cluster::letter;
 use concord_model_harness::world::{Violation, require};
+use concord_pullsync::Message;
+use concord_pullsync::process::Listing;
 use concord_pullsync::process::repair::Missing;
 
 use super::Cluster;
-use super::properties::REPAIR_RESTORES;
+use super::network::Packet;
+use super::properties::{REPAIR_RESTORES, REQUESTS_MISSING_ONLY};
 use super::space::bin_at;
 
 impl Cluster {
@@ -18,6 +21,52 @@ impl Cluster {
                 }
             }
         }
+    }
+
+    /// Returns the index and the address of each chunk in a peer's offer that a node's repair has no reason to want.
+    pub(super) fn needless_chunks(&self, node: u8, peer: u8, offered: &[u8]) -> Vec<(usize, u8)> {
+        let host = self.host(node);
+        let contents = &host.store.contents;
+        let is_needed = |address: u8| {
+            let bins = [node, peer].map(|it| bin_at(self.host(it).store.overlay, address));
+            let is_plausible = contents.listing() == Some(Listing::Partial)
+                && bins.iter().any(|bin| *bin >= host.process.depth());
+            contents.is_repairing()
+                && !contents.is_indexed(address)
+                && (is_plausible || contents.is_listed_as_lost(address))
+        };
+        // A forged offer has the zero address in any bin.
+        let offered = offered.iter().copied().enumerate();
+        offered
+            .filter(|&(_, address)| address != 0 && !is_needed(address))
+            .collect()
+    }
+
+    /// Checks the want that a repair has just sent on a stream, if it has sent one.
+    pub(super) fn check_search_want(
+        &self,
+        node: u8,
+        peer: u8,
+        stream: u32,
+        needless: &[(usize, u8)],
+    ) -> Result<(), Violation> {
+        for packet in &self.link(node, peer).packets {
+            if let Packet::Message(own, Message::Want { bit_vector }) = packet
+                && *own == stream
+            {
+                for (index, address) in needless {
+                    require!(
+                        REQUESTS_MISSING_ONLY,
+                        bit_vector
+                            .get(index / 8)
+                            .is_none_or(|byte| byte >> (index % 8) & 1 == 0),
+                        "{}'s repair wants #{address}, which is not lost",
+                        letter(node)
+                    );
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Checks a node that has searched all of a peer's index.

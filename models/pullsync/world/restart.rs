@@ -17,8 +17,8 @@ use super::Cluster;
 use super::action::{Loss, Restart};
 use super::drawing::{event, tell_stop};
 use super::host::Host;
-use super::properties::{CHUNKS_SURVIVE, MATCHES_STORE};
-use super::space::{FOREIGN_BATCH, Names, batches};
+use super::properties::{CHUNKS_SURVIVE, DELETED_STAYS_DELETED, MATCHES_STORE};
+use super::space::{FOREIGN_BATCH, Names, batches, bin_at};
 use super::store::{Access, Store};
 use super::tables::{Contents, Damaged};
 use super::wording::show_entries;
@@ -119,6 +119,7 @@ impl Host {
                     store.contents = synced;
                 }
             }
+            Downgrade | Upgrade => self.is_downgraded = restart == Downgrade,
             Backup => self.backup = Some(store.contents.clone()),
             AcceptBatch => store.accepted_batches |= 1 << FOREIGN_BATCH,
             SwapBatch => store.accepted_batches ^= 0b110,
@@ -186,6 +187,17 @@ impl Store {
             "the rebuild must succeed, but fails: {}",
             filled.err().unwrap_or_default()
         );
+        if loss == Loss::Format {
+            // Only the bins can then show that a node was started with the file of another one.
+            let other = u8::from(self.overlay == 0);
+            let is_foreign = (self.contents.index.iter())
+                .any(|(place, address)| place.0 != bin_at(other, *address));
+            require!(
+                MATCHES_STORE,
+                rebuild::fill(&damaged, &mut Contents::default(), &other).is_err() == is_foreign,
+                "a rebuild for another overlay must fail exactly if the bins differ"
+            );
+        }
         (new.history.uploads).clone_from(&self.contents.history.uploads);
         (new.history.deleted).clone_from(&self.contents.history.deleted);
         (new.history.ever_deleted).clone_from(&self.contents.history.ever_deleted);
@@ -199,7 +211,7 @@ impl Store {
         {
             destroyed.insert(address, damaged.entry.is_none());
         }
-        check_rebuilt(&self.contents, &new, damaged.entry.is_some())?;
+        check_rebuilt(&self.contents, &new, damaged.entry)?;
         self.replace(Shared::new(new));
         self.check_index(&self.contents)
     }
@@ -266,7 +278,14 @@ fn show_index(contents: &Contents) -> String {
 }
 
 /// Checks that a rebuild has kept the intact records, and dropped those that may be stale (spec 3.3).
-fn check_rebuilt(old: &Contents, new: &Contents, has_lost_counters: bool) -> Result<(), Violation> {
+fn check_rebuilt(old: &Contents, new: &Contents, lost_entry: Option<u8>) -> Result<(), Violation> {
+    for address in old.history.deleted.keys() {
+        require!(
+            DELETED_STAYS_DELETED,
+            !new.is_indexed(*address) && new.tombstones.get(address) == old.tombstones.get(address),
+            "the rebuild forgets that #{address} was deleted"
+        );
+    }
     for Chunk { address, .. } in &new.chunks {
         require!(
             CHUNKS_SURVIVE,
@@ -275,13 +294,15 @@ fn check_rebuilt(old: &Contents, new: &Contents, has_lost_counters: bool) -> Res
         );
         require!(
             MATCHES_STORE,
-            new.is_upload(*address) == old.is_upload(*address),
-            "the rebuild changes whether #{address} is an upload"
+            new.is_upload(*address) == old.is_upload(*address)
+                && (lost_entry == Some(*address)
+                    || new.places.get(address) == old.places.get(address)),
+            "the rebuild changes the ID of #{address}, or whether it is an upload"
         );
     }
     require!(
         MATCHES_STORE,
-        has_lost_counters || new.cursors == old.cursors,
+        lost_entry.is_some() || new.cursors == old.cursors,
         "the rebuild changes the cursors from {:?} to {:?}",
         old.cursors,
         new.cursors

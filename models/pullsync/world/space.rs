@@ -28,6 +28,13 @@ pub(super) const USUAL_BATCHES: u8 = 0b011;
 pub(super) const PAYLOAD: u8 = 1;
 /// The number of different payloads of an address.
 pub(super) const PAYLOADS: u8 = 3;
+/// The bytes of the payloads. The first two differ only in the last byte that a fingerprint covers, and the third is the
+/// second with a trailing zero.
+static PAYLOAD_BYTES: [[u8; 98]; 2] = {
+    let mut bytes = [[0; 98]; 2];
+    (bytes[0][96], bytes[1][96]) = (1, 2);
+    bytes
+};
 /// The bit of data that does not match its address.
 pub(super) const INVALID: u8 = 0x80;
 /// The bits that a damaged read sets in a chunk's data.
@@ -85,7 +92,12 @@ impl Space for Names {
     }
 
     fn data_bytes(data: &u8) -> &[u8] {
-        std::slice::from_ref(data)
+        match data {
+            1 => &PAYLOAD_BYTES[0][..97],
+            2 => &PAYLOAD_BYTES[1][..97],
+            3 => &PAYLOAD_BYTES[1],
+            invalid => std::slice::from_ref(invalid),
+        }
     }
 
     fn digest(parts: &[&[u8]]) -> u64 {
@@ -99,6 +111,11 @@ impl Space for Names {
 
 pub(super) fn is_valid(data: u8) -> bool {
     data & INVALID == 0
+}
+
+/// Returns the payload that has the same bytes without trailing zeros.
+pub(super) fn unpadded(data: u8) -> u8 {
+    if data == 3 { 2 } else { data }
 }
 
 pub(super) fn batch(stamp: u8) -> u8 {

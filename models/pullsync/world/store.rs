@@ -9,7 +9,7 @@ use concord_model_harness::violation::joined;
 use concord_model_harness::world::{Violation, require};
 use concord_pullsync::epoch::Epoch;
 use concord_pullsync::process::repair::{self, Candidate, LostChunks, Missing};
-use concord_pullsync::process::{self, Commit, Done, store};
+use concord_pullsync::process::{self, Commit, Done, Listing, store};
 use concord_pullsync::store::{Placed, Scan, Tombstone};
 use concord_pullsync::{
     Batches, Chunk, Input, IntervalSet, Mode, Node, Output, Storage, StoreError,
@@ -163,6 +163,21 @@ impl Store {
                     || !self.contents.history.uploads.contains(address),
                 "#{address} is marked as evictable, although it is an upload"
             );
+            let may_be_lost =
+                before.listing() == Some(Listing::Partial) || before.is_listed_as_lost(*address);
+            let is_new = before.chunk(*address).is_none() && !may_be_lost;
+            let is_evictable =
+                mode != Mode::Upload && (is_new || before.evictable.contains(address));
+            require!(
+                MATCHES_STORE,
+                self.contents.is_upload(*address) != is_evictable,
+                "#{address} must count as {}, but does not",
+                if is_evictable {
+                    "evictable"
+                } else {
+                    "an upload"
+                }
+            );
         }
         let mut reference = Records::of(before);
         let mut expected = Vec::new();
@@ -193,6 +208,11 @@ impl Store {
             IDS_UNIQUE,
             !self.contents.is_indexed(address),
             "#{address} keeps its ID after its deletion"
+        );
+        require!(
+            MATCHES_STORE,
+            before.is_repairing() || !self.contents.is_listed_as_lost(address),
+            "#{address} still counts as lost after its deletion"
         );
         let mut reference = Records::of(before);
         reference

@@ -13,7 +13,7 @@ use super::wording::{show_entries, show_range};
 use crate::names;
 
 /// The number of timer periods for which a puller must wait for a chunk before it asks a second peer.
-const TIMEOUT_PERIODS: u8 = 4;
+pub(super) const TIMEOUT_PERIODS: u8 = 4;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Streams {
@@ -31,9 +31,9 @@ pub(super) struct Stream {
     pub(super) has_want: bool,
     pub(super) has_timer: bool,
     /// The number of times that the timer has fired.
-    periods: u8,
+    pub(super) periods: u8,
     /// The bin that the node has requested.
-    pulled: Option<u8>,
+    pub(super) pulled: Option<u8>,
     /// The chunks that the peer has offered, and the topmost ID of that offer.
     pub(super) offered: Vec<u8>,
     pub(super) topmost: u64,
@@ -44,9 +44,7 @@ pub(super) struct Stream {
 }
 
 impl Streams {
-    /// Follows an input, and returns the streams that a disconnection abandons.
-    pub(super) fn follow(&mut self, input: &Input<Names>) -> Vec<u32> {
-        let mut abandoned = Vec::new();
+    pub(super) fn follow(&mut self, input: &Input<Names>) {
         match *input {
             Input::Accepted { peer, stream, .. } | Input::Opened { peer, stream, .. } => {
                 let pulled = match *input {
@@ -100,13 +98,8 @@ impl Streams {
             } => {
                 self.open.remove(&stream);
             }
-            Input::Disconnected { peer } => self.open.retain(|stream, open| {
-                abandoned.extend((open.peer == peer).then_some(*stream));
-                open.peer != peer
-            }),
             _ => {}
         }
-        abandoned
     }
 
     fn change(&mut self, stream: u32, change: impl FnOnce(&mut Stream)) {

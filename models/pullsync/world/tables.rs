@@ -24,7 +24,7 @@ pub(super) struct Contents {
     pub(super) chunks: Vec<Chunk<Names>>,
     /// The further stamps of the chunks that have any.
     pub(super) stamps: FlatMap<u8, Vec<u8>>,
-    evictable: FlatSet<u8>,
+    pub(super) evictable: FlatSet<u8>,
     pub(super) tombstones: FlatMap<u8, Tombstone<Names>>,
     pub(super) index: FlatMap<Place, u8>,
     pub(super) places: FlatMap<u8, Place>,
@@ -76,6 +76,15 @@ impl Contents {
 
     pub(super) fn is_repairing(&self) -> bool {
         self.loss_records[LossRecord::Repairing as usize].is_some()
+    }
+
+    /// Returns how completely the lost chunks are listed, if there are any.
+    pub(super) fn listing(&self) -> Option<Listing> {
+        self.loss_records.into_iter().flatten().next()
+    }
+
+    pub(super) fn is_listed_as_lost(&self, address: u8) -> bool {
+        self.lost.iter().flatten().any(|lost| *lost == address)
     }
 
     /// Returns the number of chunks that are listed as lost, and have not returned.
@@ -132,7 +141,7 @@ impl Losses<Names> for Contents {
     }
 
     fn lists_lost(&self, address: &u8) -> Result<bool, Refusal> {
-        Ok(self.lost.iter().flatten().any(|lost| lost == address))
+        Ok(self.is_listed_as_lost(*address))
     }
 }
 
@@ -328,7 +337,9 @@ impl<'a> Damaged<'a> {
         let oldest = file.chunks.first().map(|chunk| chunk.address);
         let newest = file.chunks.last().map(|chunk| chunk.address);
         let (chunk, entry) = match loss {
-            Loss::OldestChunk | Loss::OldestChunkAndPlaces => (oldest, None),
+            Loss::OldestChunk | Loss::OldestChunkAndPlaces | Loss::OldestChunkAndIndex => {
+                (oldest, None)
+            }
             Loss::NewestEntry => (None, newest),
             Loss::NewestChunkAndEntry => (newest, newest),
             Loss::Format | Loss::LostTable => (None, None),
@@ -387,7 +398,9 @@ impl Salvage<Names, Contents> for Damaged<'_> {
         index: Index,
         visit: &mut Visit<'_, Names, Refusal>,
     ) -> Result<Vec<Self::Gap>, Refusal> {
-        if index == Index::ByAddress && self.loss == Loss::OldestChunkAndPlaces {
+        if let (Index::ByAddress, Loss::OldestChunkAndPlaces)
+        | (Index::ByPlace, Loss::OldestChunkAndIndex) = (index, self.loss)
+        {
             return Ok(vec![0..=u8::MAX]);
         }
         for (place, address) in self.file.index.iter() {

@@ -10,7 +10,7 @@ use concord_pullsync::store::fingerprints;
 
 use super::Cluster;
 use super::properties::REQUESTS_MISSING_ONLY;
-use super::space::{Names, batch, bin_at, is_valid, order, serial};
+use super::space::{Names, batch, bin_at, is_valid, order, serial, unpadded};
 use super::store::{Access, Store};
 use super::tables::Contents;
 
@@ -102,12 +102,26 @@ impl Contents {
 }
 
 impl Store {
-    /// Returns whether an upload must be refused, because the node reads a greater payload at its address.
-    pub(super) fn supersedes(&self, upload: &Chunk<Names>) -> bool {
-        let new = Summary::new(upload.data, [upload.stamp]);
-        let held = self.read(upload.address);
-        self.contents.is_indexed(upload.address)
-            && held.is_some_and(|held| self.contents.summary(&held).join(new).data != new.data)
+    /// Returns whether an upload must be refused, because one of its payloads loses against the version that its
+    /// address has by then.
+    pub(super) fn supersedes(&self, upload: &[Chunk<Names>]) -> bool {
+        let mut merged = FlatMap::new();
+        upload.iter().any(|chunk| {
+            let new = Summary::new(chunk.data, [chunk.stamp]);
+            let stored = self
+                .read_version(chunk.address)
+                .filter(|_| self.contents.is_indexed(chunk.address));
+            let held = merged.get(&chunk.address).copied().or(stored);
+            let next = held.unwrap_or(new).join(new);
+            merged.insert(chunk.address, next);
+            unpadded(next.data) != unpadded(new.data)
+        })
+    }
+
+    /// Returns the version that the node reads at an address, which damage may have changed.
+    pub(super) fn read_version(&self, address: u8) -> Option<Summary> {
+        self.read(address)
+            .map(|chunk| self.contents.summary(&chunk))
     }
 
     pub(super) fn accepts_any(&self, version: Summary) -> bool {
@@ -129,7 +143,8 @@ impl Cluster {
             && !server.is_bad(address)
     }
 
-    /// Checks that a node has wanted no version that it holds, from an offer of `peer` with these fingerprints.
+    /// Checks that a node has wanted no version that it holds or has deleted, from an offer of `peer` with these
+    /// fingerprints. Without fingerprints, any version counts.
     pub(super) fn check_wanted_versions(
         &self,
         node: u8,
@@ -141,8 +156,17 @@ impl Cluster {
         let Some(open) = self.host(node).streams.open.get(&stream) else {
             return Ok(());
         };
+        for address in open.wanted.iter().filter(|_| offered.is_empty()) {
+            require!(
+                REQUESTS_MISSING_ONLY,
+                !own.contents.is_indexed(*address),
+                "{} wants #{address}, although it holds a version, and the offer has no fingerprints",
+                letter(node)
+            );
+        }
         for (address, fingerprint) in open.offered.iter().zip(offered) {
-            let held = own.contents.indexed_version(*address);
+            let deleted = own.contents.history.deleted.get(address).copied();
+            let held = own.contents.indexed_version(*address).or(deleted);
             if open.wanted.contains(address)
                 && held.is_some()
                 && held == theirs.contents.indexed_version(*address)
@@ -156,7 +180,7 @@ impl Cluster {
                 require!(
                     REQUESTS_MISSING_ONLY,
                     current != Ok(vec![*fingerprint]),
-                    "{} wants #{address}, although it holds the offered version",
+                    "{} wants #{address}, although it holds or has deleted the offered version",
                     letter(node)
                 );
             }

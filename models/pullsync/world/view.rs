@@ -138,8 +138,8 @@ pub(super) fn events(action: Action, events: &mut Events) {
         Reopen(node) => events.at(node.into(), Event::Shutdown),
         Inject(fault) if fault.crashes => events.arm(Event::Crash),
         Inject(_) => events.elsewhere(Event::StoreError),
-        Expire(_) | Timeout(..) | Refuse(..) | Stall(..) | Disconnect(..) | Partition(..)
-        | Forge(..) | Request(..) => {
+        Expire(_) | Timeout(..) | Refuse(..) | Stall(..) | Trickle(..) | Disconnect(..)
+        | Partition(..) | Forge(..) | Request(..) => {
             events.elsewhere(Event::NetworkFault);
         }
         Focus(_) | Idle(_) | Retry(_) | EarlyRetry(_) | Deliver(..) | Flush(..) | Settle(..)
@@ -151,7 +151,8 @@ pub(super) fn events(action: Action, events: &mut Events) {
 fn call_events(node: usize, call: Call, events: &mut Events) {
     use Call::*;
     match call {
-        Upload(_) | UploadForeign | UploadPaidTwice | PutLatest(_) | Restamp(_) | Republish(..) => {
+        Upload(_) | UploadSeries(_) | UploadForeign | UploadPaidTwice | PutLatest(_)
+        | Restamp(_) | Republish(..) => {
             events.at(node, Event::Upload);
         }
         // A real node checks its clients' chunks, so these stand for records that have gone bad.
@@ -166,7 +167,7 @@ fn call_events(node: usize, call: Call, events: &mut Events) {
                 events.arm(Event::Restore);
             }
         }
-        Delete(_) | Evict => events.at(node, Event::Delete),
+        Delete(_) | DeleteLost | Evict => events.at(node, Event::Delete),
         Close => events.arm(Event::Shutdown),
         Damage(..) => events.at(node, Event::Damage),
         Snapshot => events.arm(Event::Restore),
@@ -177,7 +178,9 @@ fn call_events(node: usize, call: Call, events: &mut Events) {
 fn restart_event(restart: Restart) -> Event {
     use Restart::*;
     match restart {
-        Clean | Often | AcceptBatch | SwapBatch | Backup | AcceptLoss => Event::Shutdown,
+        Clean | Often | AcceptBatch | SwapBatch | Backup | AcceptLoss | Downgrade | Upgrade => {
+            Event::Shutdown
+        }
         Kill | Outage => Event::Crash,
         Death => Event::Death,
         PowerLoss => Event::PowerFailure,

@@ -174,6 +174,11 @@ impl Cluster {
                 picked(pick)
             ),
             Call::Delete(pick) => format!("deletes {}", picked(pick)),
+            Call::UploadSeries(series) => format!(
+                "receives one upload of {}",
+                show_versions(&self.series(series))
+            ),
+            Call::DeleteLost => format!("deletes its lost chunk #{}", host.lost_chunk()?),
             Call::Evict => {
                 let mut addresses = host.eviction_picks().to_vec();
                 addresses.dedup();
