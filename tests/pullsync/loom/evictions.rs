@@ -1,7 +1,7 @@
 //! An eviction whose chunk changes after a peer has confirmed it (spec 3.5).
 
 use crate::explore::{both_ways, fails};
-use crate::small_streams::{SmallShell, chunk};
+use crate::small_streams::{SmallShell, VALID_FINGERPRINT, chunk};
 
 use super::eviction::{Candidate, Eviction, outdated};
 use super::{Chunk, Mode, SmallData, Storage, joined, routine, server};
@@ -45,4 +45,27 @@ fn comparing_before_the_lock_is_found() {
         })
     });
     assert!(message.contains("unconfirmed version"), "{message}");
+}
+
+/// The chunk is uploaded to the node after a peer has confirmed it.
+#[test]
+fn eviction_lists_a_chunk_that_has_become_an_upload() {
+    both_ways("pullsync: evict, upload", 2, None, || {
+        let shell = server(1, 0);
+        let address = chunk(0).address;
+        shell
+            .put(Mode::Sync, vec![chunk(0)])
+            .expect("the node is open");
+        let uploading = routine(&shell, |shell| shell.put(Mode::Upload, vec![chunk(0)]));
+        let confirmed = Candidate {
+            address,
+            fingerprint: VALID_FINGERPRINT,
+        };
+        let skipped = shell.evict(&[confirmed]).expect("the node is open");
+        let was_first = joined(uploading).expect("the node is open")[0].exists;
+        assert_eq!(skipped, Vec::from_iter(was_first.then_some(address)));
+        assert_eq!(shell.delete(address), Ok(true));
+        assert_eq!(shell.delete(address), Ok(false));
+        was_first
+    });
 }

@@ -1,4 +1,4 @@
-//! Tests the pullsync shell under loom: the registry on one key, the seals of one set, evictions, and closing the node.
+//! Tests the pullsync shell under loom: the registry on one key, the seals of one set, evictions, events, and closing the node.
 
 use concord_pullsync::message::Protocol;
 pub use concord_pullsync::*;
@@ -9,6 +9,8 @@ pub use concord_pullsync::*;
 pub mod shell;
 
 mod closing;
+mod endings;
+mod events;
 mod evictions;
 mod registry;
 mod seals;

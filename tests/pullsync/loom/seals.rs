@@ -16,14 +16,14 @@ const CURSOR: u64 = 3;
 
 /// A puller that has sealed 1 and whose two workers have requested more: `hist` from 2 to the cursor, and `live` beyond
 /// it.
-struct Pulling {
-    shell: Arc<SmallShell>,
-    driver: SmallDriver,
-    hist: (SmallReader, SmallWriter),
-    live: (SmallReader, SmallWriter),
+pub(super) struct Pulling {
+    pub(super) shell: Arc<SmallShell>,
+    pub(super) driver: SmallDriver,
+    pub(super) hist: (SmallReader, SmallWriter),
+    pub(super) live: (SmallReader, SmallWriter),
 }
 
-fn pulling() -> Pulling {
+pub(super) fn pulling() -> Pulling {
     let (shell, mut driver) = node(1, 0);
     connect(&shell, PEER).expect("the node is open");
     let (mut fetch, writer) = opened(&shell, &mut driver, 0);
@@ -46,7 +46,11 @@ fn pulling() -> Pulling {
 }
 
 /// Opens the driver's next stream, and consumes its first messages.
-fn opened(shell: &SmallShell, driver: &mut SmallDriver, stream: u32) -> (SmallReader, SmallWriter) {
+pub(super) fn opened(
+    shell: &SmallShell,
+    driver: &mut SmallDriver,
+    stream: u32,
+) -> (SmallReader, SmallWriter) {
     let Some(Event::Open(opening)) = finish(driver.event()).0 else {
         panic!("a stream is to be opened");
     };
@@ -65,7 +69,7 @@ fn opened(shell: &SmallShell, driver: &mut SmallDriver, stream: u32) -> (SmallRe
 }
 
 /// Returns the result of the exchange that the driver reports next.
-fn exchanged(driver: &mut SmallDriver) -> Result<u64, Failure> {
+pub(super) fn exchanged(driver: &mut SmallDriver) -> Result<u64, Failure> {
     match finish(driver.event()).0 {
         Some(Event::Exchanged(exchanged)) => exchanged.result,
         other => panic!("{other:?}"),

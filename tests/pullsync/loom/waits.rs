@@ -2,7 +2,7 @@
 
 use crate::explore::explore;
 use crate::small_streams::{LIVE, actions, chunk, give, open, range, want};
-use crate::tasks::finish;
+use crate::tasks::{finish, poll_once};
 
 use super::shell::Action;
 use super::{Mode, PEER, RUID, accepted, joined, routine, server};
@@ -64,5 +64,25 @@ fn outputs_of_two_puts_keep_the_order_of_their_steps() {
             matches!(actions, [Some(Action::Arm), Some(Action::Send(_))]),
             "{actions:?}"
         );
+    });
+}
+
+/// Each of two chunks restarts the idle timer, which the writer needs to hear only once.
+#[test]
+fn queued_timer_is_not_queued_again() {
+    explore("pullsync: two timers", 2, Some(2), || {
+        let shell = server(3, 0);
+        let (mut reader, mut writer) = accepted(&shell, PEER, 0);
+        open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
+        let uploaders = [0, 1].map(|number| {
+            routine(&shell, move |shell| {
+                shell.put(Mode::Upload, vec![chunk(number)])
+            })
+        });
+        for uploader in uploaders {
+            joined(uploader).expect("the node is open");
+        }
+        assert_eq!(finish(writer.action()).0, Some(Action::Arm));
+        assert_eq!(poll_once(writer.action()), None);
     });
 }
