@@ -197,7 +197,12 @@ impl Host {
                 .all(|bytes| bytes.is_empty() || self.disk().has_evidence(bytes)),
             "the start keeps no copy of torn bytes or of a damaged directory"
         );
+        let was_damaged = self.disk().is_damaged;
         self.disk_mut().resume();
+        if was_damaged {
+            // The removal of the damaged files is not synced, so they must do no harm if they return.
+            check_power_loss(ledger, self.disk(), &self.settings, u8::MAX)?;
+        }
         self.confirm(ledger)
     }
 

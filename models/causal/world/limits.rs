@@ -188,9 +188,11 @@ fn check_other_layouts(group: &[Arc<Settings>]) -> Result<(), Violation> {
         let (_, commit) = (writers[writer].submit(&FramedRequest::Send(Box::default())))
             .map_err(|error| Violation::new(&MATCHES_OR_SET, error))?;
         for record in commit.update.messages() {
-            extended.push([record, &delimited(14, b"")[..]].concat());
+            let unknown = delimited(14, b"");
+            extended.push([record, &unknown[..]].concat());
             let message = Msg::decode(record).map_err(|error| rejected(error.into()))?;
-            earlier.push(message.encode().into());
+            // Only some get the unknown field, since each layout has its own decoder.
+            earlier.push([&message.encode()[..], &unknown.repeat(writer)].concat());
         }
         writers[1 - writer].apply(commit.update).map_err(rejected)?;
     }

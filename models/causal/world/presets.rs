@@ -10,7 +10,9 @@ use super::action::Action::{self, Host, Link};
 use super::action::HostStep::{
     self, AcceptLoss, Backup, Checkpoint, Crash, Fork, LoseCheckpoint, LoseDisk, Restore, Start,
 };
-use super::action::LinkStep::{Cut, DeliverReply, DeliverRequest, Exchange, Lose, Request};
+use super::action::LinkStep::{
+    Cut, DeliverReply, DeliverRequest, Disconnect, Exchange, Lose, Request,
+};
 use super::calls::{Element, Operation};
 use super::journal::Damage;
 use super::properties::{
@@ -42,6 +44,7 @@ pub fn presets() -> Vec<(&'static str, Precompiled<impl Observable<Reading = Cau
         rejoins(),
         restores(),
         losses(),
+        pieces(),
         logs(),
         writers(),
         restarts(),
@@ -285,7 +288,7 @@ fn forks() -> Preset {
     )
     .full(&[("calls", 2), ("crashes", 1)])
     .after(
-        "the search begins when node a has written after a restore from its backup, and only b has the messages that the restore lost",
+        "the search begins when node a has written after a restore from its backup, only c has that message, and only b has those that the restore lost",
         |script| {
             share_one_message(script);
             play(
@@ -296,6 +299,7 @@ fn forks() -> Preset {
                     write(A),
                     Link(A, B, Exchange),
                     Host(A, Fork),
+                    Link(A, C, Exchange),
                 ],
             );
         },
@@ -360,11 +364,30 @@ fn snapshots() -> Preset {
     .reaches("weak_link_crossed", &[EXCHANGE_ENDS])
 }
 
+fn pieces() -> Preset {
+    Preset::new(
+        "causal/pieces",
+        "Checks the current core with a piece of a broken connection that arrives among the pieces of later ones.",
+        &[("crashes", 1), ("window_bytes", 64), ("preemptions", 2)],
+    )
+    .full(&[("disconnects", 1)])
+    .after("the search begins when a connection has broken during the third piece of five messages", |script| {
+        connect(script);
+        play(script, &[write(A); 5]);
+        play(script, &[Link(A, B, Request)]);
+        for _ in 0..2 {
+            play(script, &[Link(A, B, DeliverRequest), Link(A, B, DeliverReply)]);
+        }
+        play(script, &[Link(A, B, Disconnect)]);
+    })
+    .reaches("messages_transferred", &[NO_POISON, EXCHANGE_ENDS])
+}
+
 fn rejoins() -> Preset {
     Preset::new(
         "causal/rejoins",
-        "Checks the current core while a snapshot travels in pieces, and its sender receives the messages of others.",
-        &[("replicas", 4), ("window_bytes", 64), ("preemptions", 1)],
+        "Checks the current core while a snapshot travels, and its sender receives the messages of others.",
+        &[("replicas", 4), ("window_bytes", 256), ("preemptions", 1)],
     )
     .full(&[("preemptions", 2)])
     .after("the search begins when b has lost its disk and reaches only a, where a message of c waits for one of d", |script| {
@@ -373,7 +396,7 @@ fn rejoins() -> Preset {
         script.settle();
         play(script, &[Host(B, Crash), Host(B, LoseDisk), Host(B, Start)]);
         play(script, &[Link(B, C, Cut), Link(C, B, Cut), Link(B, D, Cut), Link(D, B, Cut)]);
-        play(script, &[write(D), Link(D, C, Exchange), write(C)]);
+        play(script, &[write(D), Link(D, C, Exchange), write(C), Link(C, D, Exchange)]);
         play(script, &[Link(C, A, Request), Link(C, A, DeliverRequest), Link(C, A, Lose)]);
         play(script, &[Link(A, B, Request), Link(A, B, DeliverRequest), Link(A, B, DeliverReply)]);
         play(script, &[Link(D, A, Request)]);
@@ -385,12 +408,14 @@ fn restores() -> Preset {
     Preset::new(
         "causal/restores",
         "Checks the current core with a node whose backup has an outdated log, and outdated reports of its peers.",
-        &[("replicas", 3), ("operations", 2), ("calls", 1), ("atomic_exchanges", 1), ("preemptions", 1)],
+        &[("replicas", 3), ("operations", 2), ("calls", 1), ("journal_bytes", 256), ("atomic_exchanges", 1), ("preemptions", 1)],
     )
     .full(&[("calls", 2)])
-    .after("the search begins when a is restored from the time when only c had the first of its two messages", |script| {
+    .after("the search begins when a is restored from the time when only c had the first of its two messages, and b had not yet written", |script| {
         connect(script);
         play(script, &[write(A), Link(A, C, Exchange), Host(A, Backup), write(A)]);
+        let of_other_user = Element { mailbox: 2, tag: 0 };
+        play(script, &[Host(B, HostStep::CallOn(Operation::Create, of_other_user))]);
         script.settle();
         play(script, &[Host(A, Crash), Host(A, Restore), Host(A, Start)]);
     })

@@ -201,6 +201,13 @@ impl Process {
         if let (None, Some(floor)) = (actual, &floor) {
             check_floor_is_reached(floor.entries(), ledger.clock(self.expected.delivered))?;
         }
+        let saved = self.driver.directory().saved(CHECKPOINT);
+        require!(
+            DETECTS_DAMAGE,
+            saved.is_some_and(|saved| saved.floor == floor),
+            "the process has {}, but its checkpoint does not",
+            repair_text(floor.as_ref().map(Clock::entries))
+        );
         if has_written {
             self.check_checkpoint(ledger)
         } else {
@@ -621,6 +628,14 @@ impl Process {
             name(settings.me),
             ledger.text(messages),
             if update.has_snapshot() { "a" } else { "no" }
+        );
+        require!(
+            SENDS_MISSING,
+            !sent.has_piece()
+                || self.expected.waiting | self.expected.missing(ledger, peer, Messages::MAX).most
+                    != 0,
+            "{} gets a piece, although it has reported all messages",
+            name(peer)
         );
         let change = Change {
             report: Some((settings.me, self.expected.report(ledger, incarnation, peer))),

@@ -659,7 +659,8 @@ impl Cluster {
             let before = host.running().expected;
             host.commit(ledger, outcome, witnessed)?;
             let after = &host.running().expected;
-            Ok((after.messages() != before.messages(), *after != before))
+            let has_changed = outcome.commit.is_some() || *after != before;
+            Ok((after.messages() != before.messages(), has_changed))
         })?;
         self.crash_if_failed(number);
         // New messages concern every peer, but a report only the processes of its sender.

@@ -551,6 +551,25 @@ fn full_buffer_keeps_a_cause_from_the_longer_branch_of_a_fork() {
 }
 
 #[test]
+fn delivery_frees_the_place_of_a_waiting_message_with_its_id() {
+    let mut other = buffer(2);
+    let [cause, second, third] = [0, 1, 2].map(|payload| other.send(payload));
+    let mut sender = buffer(0);
+    let ready = sender.clone().send(3);
+    sender.receive(cause).unwrap();
+    // The clone has sent under the same incarnation.
+    let blocked = [4, 5].map(|payload| sender.send(payload));
+
+    let mut receiver = buffer(1).with_limit(1);
+    assert_eq!(receiver.receive(blocked[0].clone()), Ok(vec![]));
+    assert!(receiver.receive(blocked[1].clone()).is_err());
+    assert_eq!(receiver.receive(ready), Ok(vec![3]));
+    assert_eq!(receiver.receive(second), Ok(vec![]));
+    assert!(receiver.receive(third).is_err());
+    assert_eq!(receiver.waiting().count(), 1);
+}
+
+#[test]
 fn message_from_outside_the_group_is_refused() {
     let from_stranger = CausalBuffer::new(Node(3), 4, 0).send(0);
     let mut member = CausalBuffer::new(Node(1), 4, 0);
@@ -699,6 +718,7 @@ fn invalid_stored_form_is_refused() {
             ],
             ["\"members\":3", "\"members\":2", "outside the group"],
             ["\"last\":1", "\"last\":0", "inconsistent"],
+            ["\"last\":1", "\"last\":9223372036854775807", "inconsistent"],
             [
                 "\"last\":2",
                 "\"last\":18446744073709551615",

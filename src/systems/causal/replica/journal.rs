@@ -21,7 +21,7 @@
 //! A journal ends with the byte [`END`], which each append overwrites. Without it, a journal that was cut between two
 //! entries would equal an earlier state of itself.
 //!
-//! Models: `causal/damage`, `causal/repairs`, `causal/walks`.
+//! Models: `causal/damage`, `causal/repairs`, `causal/losses`, `causal/walks`.
 
 use std::ops::Range;
 

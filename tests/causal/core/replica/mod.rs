@@ -51,6 +51,21 @@ fn clocks_and_messages_stay_bounded_over_restarts_and_restores() {
 }
 
 #[test]
+fn group_needs_two_distinct_legal_names() {
+    use concord_causal::{Group, GroupError};
+    let refusal = |names: &[&str]| Group::new(names.iter().map(|name| (*name).into())).err();
+    assert_eq!(refusal(&["a"]), Some(GroupError::Size(1)));
+    assert_eq!(
+        refusal(&["a", "b", "a"]),
+        Some(GroupError::Twice("a".into()))
+    );
+    assert_eq!(
+        refusal(&["a", "b;"]),
+        Some(GroupError::Illegal("b;".into()))
+    );
+}
+
+#[test]
 fn restarts_and_relays_need_no_snapshot() {
     let [mut a, mut b, mut c] = NAMES.map(|name| start(name, None, 1));
     let mut updates = Vec::new();

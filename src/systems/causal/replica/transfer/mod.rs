@@ -8,7 +8,7 @@
 //! Assumption: two parts with the same 64-bit digest are equal. Nothing here is durable, and safety depends on none of
 //! it, because a replica accepts any of its peer's messages and snapshots at any time.
 //!
-//! Models: `causal/transfers`, `causal/snapshots`, `causal/walks`.
+//! Models: `causal/transfers`, `causal/pieces`, `causal/snapshots`, `causal/rejoins`, `causal/walks`.
 
 mod connection;
 mod inbox;
