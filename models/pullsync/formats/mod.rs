@@ -35,7 +35,8 @@ impl Pair for Formats {
     type Action = Part;
 
     const NAME: &'static str = "pullsync/formats";
-    const STATEMENT: &'static str = "Messages, addresses, signatures and stamps are written, read and refused as the specification says.";
+    const STATEMENT: &'static str = "Messages, addresses, signatures and stamps are written, read and refused as the \
+        specification says.";
     const WITNESS: (&'static str, &'static str) =
         ("frames_read", "Frames were read after each possible cut.");
     const VARIANTS: &'static [SeededBug<()>] = &[];

@@ -120,13 +120,11 @@ pub(super) fn bodies() -> Comparison {
             Message::decode(kind, body.into()).ok()?.typed().ok()
         };
         compare!(typed(Kind::Offer, 0x12).is_some(), length % 32 == 0);
-        let has_address = |delivery: &Delivery<Real>| delivery.address.is_some() == (length == 32);
-        let is_right = matches!(typed(Kind::Delivery, 0x0a), Some(concord_pullsync::Message::Delivery(it)) if has_address(&it));
-        compare!(
-            "whether only 32 bytes are a delivery's address",
-            is_right,
-            true
-        );
+        let address = match typed(Kind::Delivery, 0x0a) {
+            Some(concord_pullsync::Message::Delivery(delivery)) => Some(delivery.address),
+            _ => None,
+        };
+        compare!(address, Some((length == 32).then_some(Address([1; 32]))));
     }
     Ok(())
 }

@@ -87,21 +87,21 @@ impl Checked {
     pub(super) fn check_form(&self) -> Result<(), Violation> {
         let set = &self.set;
         let missing = self.missing();
-        for (ranges, is_held) in [(&self.held, true), (&missing, false)] {
-            for &(from, to) in &ranges.0 {
-                let gap = set.gap_from(from).map(|(start, _)| start);
-                let expected = if is_held {
-                    to.checked_add(1)
-                } else {
-                    Some(from)
-                };
-                let ends = [from, to].map(|end| set.contains(end));
-                let results = [
-                    ("contains", ends == [is_held; 2]),
-                    ("gap_from", gap == expected),
-                ];
-                self.check_results(results, || format!(" for the ends of {from}..={to}"))?;
-            }
+        for (index, &(from, to)) in missing.0.iter().enumerate() {
+            let gap = Some((from, (to < MAX).then_some(to)));
+            let after_last = index.checked_sub(1).map_or(0, |last| missing.0[last].1 + 1);
+            let results = [
+                ("contains", !set.contains(from) && !set.contains(to)),
+                (
+                    "gap_from",
+                    [after_last, from].map(|it| set.gap_from(it)) == [gap; 2],
+                ),
+            ];
+            self.check_results(results, || format!(" at the gap {from}..={to}"))?;
+        }
+        for &(from, to) in &self.held.0 {
+            let results = [("contains", set.contains(from) && set.contains(to))];
+            self.check_results(results, || format!(" at the range {from}..={to}"))?;
         }
         let compact = set.encode_compact();
         let Some(twin) = deserialized(&compact) else {

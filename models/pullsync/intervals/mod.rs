@@ -47,7 +47,7 @@ const LIMITS: [u64; 2] = [0, 2];
 /// A text with a lower limit that neither set has, a valid range, and a malformed range.
 const MALFORMED: &str = "1;3,3;5";
 
-/// How many numbers [`Operation::Extend`] adds. They make a large set grow by over a quarter, so it reconsiders its form.
+/// How many numbers [`Operation::Extend`] adds. A set that grows by over a quarter reconsiders its form.
 const EXTENSION: usize = 50;
 
 const NORMAL: Requirement = Requirement {
@@ -223,7 +223,8 @@ impl World for Sets {
         ),
     ];
     const RESTRICTIONS: &'static [&'static str] = &[
-        "there are two sets, whose ranges start and end near 0 or 2^64, unless they begin in one of 14 larger shapes and then get up to two calls",
+        "there are two sets, whose ranges start and end near 0 or 2^64, unless they begin in one of 14 shapes \
+        of up to 180 ranges and then get only a few calls",
     ];
 
     fn kind(action: &Action) -> &'static str {

@@ -14,7 +14,7 @@ type Comb = (u64, u64, u64, u64);
 /// The description, the start limit and the ranges of each shape. Most share numbers, so that they interleave.
 #[rustfmt::skip]
 const COMBS: [(&str, u64, &[Comb]); 14] = [
-    ("no range and a high start limit", 1_203, &[]),
+    ("no range and a high start limit", 1_246, &[]),
     ("3 ranges", 0, &[(990, 3, 150, 140)]),
     ("12 ranges", 0, &[(1_000, 12, 20, 3)]),
     ("a full vector of close ranges", 0, &[(1_000, 64, 7, 3)]),

@@ -31,6 +31,7 @@ mod wording;
 
 use action::{Action, Call, Fault, Focus, Publication, Restart};
 use concord_checker::cluster::letter;
+use concord_checker::engine::Walks;
 use concord_checker::registry::Variant;
 use concord_model_harness::shared::Shared;
 use concord_model_harness::view::{Events, Observable, Reader};
@@ -60,7 +61,12 @@ const SNAPSHOT_TRUSTED: Variant = Variant::mutant(
 
 /// Returns the sampled model of a pullsync cluster.
 pub fn model() -> Sample<impl Observable<Reading = Pullsync>> {
-    walks::model::<Cluster>()
+    // The presets do most of a check's work. A user's property has only one search, and so gets more walks.
+    let walks = Walks::new(0, 280, Cluster::DEPTH).weighted(Cluster::KINDS);
+    Sample {
+        walks,
+        ..walks::model::<Cluster>()
+    }
 }
 
 /// Returns the sampled model to which users add properties.

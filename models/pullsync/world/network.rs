@@ -13,7 +13,7 @@ use concord_search::model::MarkKind;
 use super::Cluster;
 use super::action::{Forgery, Lane, Request};
 use super::drawing::event;
-use super::properties::EXCHANGES_END;
+use super::properties::{EXCHANGES_END, REPAIR_RESTORES};
 use super::space::{INVALID, Names, check_codec};
 
 /// The maximum number of broken connections to one peer that a node has yet to notice.
@@ -195,14 +195,19 @@ impl Cluster {
             dropped.extend((open.peer == name).then_some(*stream));
             open.peer != name
         });
-        // A repair that has not ended its page by itself loses its stream too.
         for peer in self
             .nodes()
             .filter(|peer| self.host(*peer).store.overlay == name)
         {
             let serial = self.link(node, peer).opened[usize::from(Lane::REPAIR.0)];
             let stream = stream_id(serial.into(), Lane::REPAIR, node, peer);
-            dropped.extend(self.host(node).process.expects(&stream).and(Some(stream)));
+            require!(
+                REPAIR_RESTORES,
+                self.host(node).process.expects(&stream).is_none(),
+                "{} drops its streams to {}, although its repair still waits on one",
+                letter(node),
+                letter(peer)
+            );
         }
         dropped
             .into_iter()

@@ -29,27 +29,27 @@ pub fn models() -> Vec<(
 )> {
     let presets = [
         repairs(),
-        upgrades(),
-        recoveries(),
-        queues(),
-        tombstones(),
-        mishaps(),
         uploaders(),
         batches(),
-        damage(),
         reconnects(),
-        cancels(),
+        recoveries(),
+        damage(),
+        upgrades(),
+        races(),
         evictions(),
         rebuilds(),
-        races(),
-        versions(),
-        store_errors(),
+        tombstones(),
+        mishaps(),
+        cancels(),
         stores(),
+        versions(),
         neighbours(),
-        deferrals(),
         clones(),
-        removals(),
+        queues(),
         network(),
+        store_errors(),
+        removals(),
+        deferrals(),
     ];
     presets.into_iter().map(Preset::model).collect()
 }
@@ -589,9 +589,10 @@ fn queues() -> Preset {
             }
         },
     )
-    .only("the only faults are that a delivers one chunk or breaks its connection to c, and that b stalls too", |_, action| {
-        matches!(action, Action::Trickle(A, C) | Action::Disconnect(A, C) | Action::Stall(B, C))
-    })
+    .only(
+        "the only faults are that a delivers one chunk or breaks its connection to c, and that b stalls too",
+        |_, action| matches!(action, Action::Trickle(A, C) | Action::Disconnect(A, C) | Action::Stall(B, C)),
+    )
     .reaches("deferred_then_fetched", &[FETCHED_FROM_ONE_PEER, EXCHANGE_OUTCOME])
 }
 
@@ -599,17 +600,19 @@ fn recoveries() -> Preset {
     Preset::new(
         "pullsync/recoveries",
         "Checks the current core while a repair searches one peer twice, and another that it does not wait for.",
-        &[("connections", 2), ("preemptions", 1), ("replicas", 4)],
+        &[("connections", 2), ("disconnects", 1), ("preemptions", 1), ("replicas", 4)],
     )
     .full(&[("preemptions", 2)])
     .after(
         "all nodes pull only bin 3, a has lost a chunk and has searched b, their connection has broken, and the last \
-        node is no configured peer of a",
+        node, which has a further chunk, is no configured peer of a",
         |script| {
             let last = script.world().nodes().end - 1;
             script.take(At(A, Call::Upload(2)));
             script.settle();
             set_depth(script, 3);
+            script.take(At(last, Call::Upload(1)));
+            script.take(Restarts(last, Restart::AcceptLoss));
             script.take(Action::Partition(A, last));
             script.take(Action::Join(A, third(script)));
             script.settle();
@@ -620,7 +623,6 @@ fn recoveries() -> Preset {
             script.take(Action::Join(A, last));
         },
     )
-    .only("the only faults are broken connections", |_, action| matches!(action, Action::Disconnect(..)))
     .reaches("repair_ended", &[REPAIR_RESTORES])
 }
 
@@ -640,7 +642,8 @@ fn upgrades() -> Preset {
         otherwise miss the loss of its store",
         |cluster, action| match action {
             At(A, Call::Upload(4)) => cluster.link(A, B).is_connected,
-            At(B, Call::Delete(Pick::Oldest) | Call::Evict) | Restarts(A, Restart::Upgrade | Restart::LoseStore) => true,
+            At(B, Call::Delete(Pick::Oldest) | Call::Evict) => true,
+            Restarts(A, Restart::Upgrade | Restart::LoseStore) => true,
             _ => false,
         },
     )
@@ -651,18 +654,19 @@ fn tombstones() -> Preset {
     Preset::new(
         "pullsync/tombstones",
         "Checks the current core while b deletes, caches and loses a chunk, of which a gets further versions.",
-        &[("events", 4), ("preemptions", 0)],
+        &[("events", 3), ("preemptions", 0)],
     )
-    .full(&[("events", 5)])
+    .full(&[("events", 4)])
     .after("all nodes start with the one chunk that was uploaded to a", |script| {
         script.take(At(A, Call::Upload(1)));
         script.settle();
     })
-    .only("only a receives other payloads and stamps, and only b deletes, caches, evicts or is rebuilt", |_, action| {
+    .only("each call concerns that chunk, and only b caches, evicts or is rebuilt", |_, action| {
         matches!(
             action,
-            At(A, Call::Republish(Pick::Newest, Publication::Newer | Publication::Tied) | Call::Restamp(Pick::Newest))
-                | At(B, Call::Delete(Pick::Newest) | Call::PutLatest(Mode::Cache) | Call::Evict)
+            At(_, Call::Republish(Pick::Newest, Publication::Newer) | Call::Delete(Pick::Newest))
+                | At(A, Call::Republish(_, Publication::Tied) | Call::Restamp(Pick::Newest) | Call::Revert(_))
+                | At(B, Call::PutLatest(Mode::Cache) | Call::Evict)
                 | Restarts(B, Restart::Salvage(Loss::NewestEntry))
         )
     })
@@ -682,10 +686,12 @@ fn mishaps() -> Preset {
         script.take(At(A, Call::Upload(8)));
     })
     .only(
-        "a store fails only to read its sets or to write chunks, and the other faults concern the messages from a to b",
+        "a store fails only to read sets or stamps or to write chunks, and the other faults concern the messages from \
+        a to b",
         |cluster, action| match action {
             Action::Inject(fault) => {
-                cluster.faults.is_empty() && fault.after == 0 && matches!(fault.operation, Operation::Put | Operation::ReadSet)
+                use Operation::*;
+                cluster.faults.is_empty() && matches!((fault.operation, fault.after), (Put | ReadSet, 0) | (Get, 1))
             }
             // The other order of the two faults leads to the same states.
             Action::Forge(A, B, _) | Action::Timeout(A, B, _) | Action::Disconnect(..) => !cluster.faults.is_empty(),

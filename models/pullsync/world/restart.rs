@@ -8,7 +8,7 @@ use concord_model_harness::violation::joined;
 use concord_model_harness::world::{Violation, Witnessed, require};
 use concord_pullsync::epoch::Epoch;
 use concord_pullsync::limits::EPOCHS;
-use concord_pullsync::process::repair::{self, LostChunks};
+use concord_pullsync::process::repair::{self, LostChunks, Missing};
 use concord_pullsync::process::{Input, Options, rebuild, store};
 use concord_pullsync::{Chunk, Process, Settings};
 use concord_search::model::MarkKind;
@@ -141,10 +141,24 @@ impl Store {
         epoch: NonZeroU64,
         options: Options,
     ) -> (Process<Names>, Result<(), Violation>) {
+        let chunks = self.contents.count_lost();
+        let listing = self
+            .contents
+            .listing()
+            .filter(|_| options.lost == LostChunks::GiveUp);
+        let expected = listing.map(|listing| Missing { chunks, listing });
         let mut faults = Vec::new();
         let mut access = Access::new(self, &mut faults);
         let started = Process::start(&mut access, settings, epoch, options);
-        let (process, _) = started.expect("no fault is injected");
+        let (process, given_up) = started.expect("no fault is injected");
+        access.check(|_| {
+            require!(
+                MATCHES_STORE,
+                given_up == expected,
+                "the start gives up {given_up:?}, expected {expected:?}"
+            );
+            Ok(())
+        });
         (process, access.verdict)
     }
 

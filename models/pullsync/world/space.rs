@@ -28,8 +28,8 @@ pub(super) const USUAL_BATCHES: u8 = 0b011;
 pub(super) const PAYLOAD: u8 = 1;
 /// The number of different payloads of an address.
 pub(super) const PAYLOADS: u8 = 3;
-/// The bytes of the payloads. The first two differ only in the last byte that a fingerprint covers, and the third is the
-/// second with a trailing zero.
+/// The bytes of the payloads. The first two differ only in the last byte that a fingerprint covers, and the third is
+/// the second with a trailing zero.
 static PAYLOAD_BYTES: [[u8; 98]; 2] = {
     let mut bytes = [[0; 98]; 2];
     (bytes[0][96], bytes[1][96]) = (1, 2);

@@ -214,6 +214,12 @@ impl Store {
             before.is_repairing() || !self.contents.is_listed_as_lost(address),
             "#{address} still counts as lost after its deletion"
         );
+        let [old, new] = [before, &self.contents].map(|it| it.tombstones.get(&address));
+        require!(
+            MATCHES_STORE,
+            old.is_none() || new == old,
+            "the deletion of a cached copy changes the tombstone of #{address}"
+        );
         let mut reference = Records::of(before);
         reference
             .list
@@ -404,7 +410,7 @@ impl<'a> Access<'a> {
         Ok(&self.store.contents)
     }
 
-    fn check(&mut self, check: impl FnOnce(&Store) -> Result<(), Violation>) {
+    pub(super) fn check(&mut self, check: impl FnOnce(&Store) -> Result<(), Violation>) {
         if self.verdict.is_ok() {
             self.verdict = check(self.store);
         }

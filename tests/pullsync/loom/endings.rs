@@ -15,7 +15,7 @@ use super::{Message, Mode, PEER, RUID, accepted, assert_registered, joined, rout
 /// A peer sends its whole request, and closes its half before the chunk exists.
 #[test]
 fn handler_with_an_early_want_outlives_its_reader() {
-    explore("pullsync: end of input, put", 2, Some(2), || {
+    explore("pullsync: end of input, put", 23, Some(2), || {
         let shell = server(1, 0);
         let (mut reader, mut writer) = accepted(&shell, PEER, 0);
         open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
@@ -42,7 +42,7 @@ fn handler_with_an_early_want_outlives_its_reader() {
 #[test]
 fn a_reset_that_one_task_notices_ends_the_other() {
     for is_reader_first in [false, true] {
-        explore("pullsync: a reset by the peer", 2, Some(2), move || {
+        explore("pullsync: a reset by the peer", 28, Some(2), move || {
             let shell = server(1, 0);
             let (mut reader, mut writer) = accepted(&shell, PEER, 4);
             assert_eq!([reader.stream(), writer.stream()], [(PEER, 4); 2]);
@@ -66,7 +66,7 @@ fn a_reset_that_one_task_notices_ends_the_other() {
 
 #[test]
 fn a_dropped_writer_ends_its_handler() {
-    explore("pullsync: a dropped writer", 2, Some(2), || {
+    explore("pullsync: a dropped writer", 44, Some(2), || {
         let shell = server(1, 1);
         let (mut reader, mut writer) = accepted(&shell, PEER, 0);
         open(&mut reader, RUID, range(1, 1)).expect("nobody stops it");
@@ -80,7 +80,7 @@ fn a_dropped_writer_ends_its_handler() {
 
 #[test]
 fn shutdown_waits_for_a_member_and_then_refuses_every_call() {
-    explore("pullsync: close, leave", 2, Some(2), || {
+    explore("pullsync: close, leave", 9, Some(2), || {
         let shell = server(1, 1);
         let member = shell.join().expect("the node is open");
         let mut ended = shell.ended();

@@ -26,7 +26,7 @@ fn opening(driver: &mut SmallDriver) -> Opening<SmallSpace> {
 
 #[test]
 fn driver_learns_of_a_chunk_and_then_of_its_exchange() {
-    explore("pullsync: delivery, driver", 2, Some(2), || {
+    explore("pullsync: delivery, driver", 11, Some(2), || {
         let Pulling {
             shell,
             mut driver,
@@ -53,7 +53,7 @@ fn driver_learns_of_a_chunk_and_then_of_its_exchange() {
 
 #[test]
 fn a_higher_depth_stops_both_workers() {
-    explore("pullsync: depth, driver", 2, Some(2), || {
+    explore("pullsync: depth, driver", 12, Some(2), || {
         let Pulling {
             shell,
             mut driver,
@@ -72,7 +72,7 @@ fn a_higher_depth_stops_both_workers() {
 /// The first stream for the cursors does not open, and the second one yields too few.
 #[test]
 fn failed_fetches_are_reported_and_retried() {
-    explore("pullsync: retry, driver", 2, Some(2), || {
+    explore("pullsync: retry, driver", 9, Some(2), || {
         let (shell, mut driver) = node(1, 0);
         let shell = Arc::new(shell);
         connect(&shell, PEER).expect("the node is open");
@@ -90,7 +90,7 @@ fn failed_fetches_are_reported_and_retried() {
 
 #[test]
 fn driver_is_warned_of_a_clone() {
-    explore("pullsync: clone, driver", 2, Some(1), || {
+    explore("pullsync: clone, driver", 4, Some(1), || {
         let (shell, mut driver) = node(1, 0);
         let shell = Arc::new(shell);
         connect(&shell, PEER).expect("the node is open");

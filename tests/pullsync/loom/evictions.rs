@@ -50,7 +50,7 @@ fn comparing_before_the_lock_is_found() {
 /// The chunk is uploaded to the node after a peer has confirmed it.
 #[test]
 fn eviction_lists_a_chunk_that_has_become_an_upload() {
-    both_ways("pullsync: evict, upload", 2, None, || {
+    both_ways("pullsync: evict, upload", 3, None, || {
         let shell = server(1, 0);
         let address = chunk(0).address;
         shell

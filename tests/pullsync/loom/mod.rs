@@ -1,4 +1,5 @@
-//! Tests the pullsync shell under loom: the registry on one key, the seals of one set, evictions, events, and closing the node.
+//! Tests the pullsync shell under loom: the registry on one key, the seals of one set, evictions, events, and the ends
+//! of tasks and of the node.
 
 use concord_pullsync::message::Protocol;
 pub use concord_pullsync::*;

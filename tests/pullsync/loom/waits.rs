@@ -70,7 +70,7 @@ fn outputs_of_two_puts_keep_the_order_of_their_steps() {
 /// Each of two chunks restarts the idle timer, which the writer needs to hear only once.
 #[test]
 fn queued_timer_is_not_queued_again() {
-    explore("pullsync: two timers", 2, Some(2), || {
+    explore("pullsync: two timers", 25, Some(2), || {
         let shell = server(3, 0);
         let (mut reader, mut writer) = accepted(&shell, PEER, 0);
         open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
