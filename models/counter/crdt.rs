@@ -56,6 +56,7 @@ impl Node {
     }
 
     fn restart(mut self) -> Self {
+        self.process.close().expect(RUNS);
         let writer = self.process.replica.config().writer();
         let forgets = |key: &str| self.bug == Some(Bug::ResumeFromZero) && key.ends_with(&writer);
         let kept = self

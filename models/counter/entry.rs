@@ -6,7 +6,7 @@ use concord_checker::registry::{Named, NotExpressible, Source, Subject, System};
 use concord_model_harness::entry::{checking, checking_upstream, fixed_upstream, presets, sampled};
 use concord_trace::{Reference, Replayed};
 
-use crate::{crdt, deltas, network, reference, world};
+use crate::{crdt, deltas, links, network, reference, world};
 
 /// The registry entry of the counter system.
 pub const SYSTEM: System = System {
@@ -54,6 +54,8 @@ const CRDT: &str =
     "Checks the current core as a CRDT, whose updates arrive in any order and more than once.";
 const NETWORK: &str = "Checks the current core on a network with handshakes and heartbeats, while a node loses its disk.";
 const PLAIN: &str = "Checks the current core's plain type: three `PnCounters` count, lose deltas and parts of replies, pull and restart.";
+const LINKS: &str =
+    "Checks the current core on one weak link: the size of its messages, its timeout and its lag.";
 
 #[inline]
 fn models() -> Vec<Box<dyn Subject>> {
@@ -62,6 +64,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         checking_upstream([(READS, reference::reads::model())]),
         checking(CRDT, [crdt::model()]),
         checking(PLAIN, [deltas::model()]),
+        checking(LINKS, [links::model()]),
         presets(world::presets()),
         checking(NETWORK, [network::model()]),
         presets(world::log::presets()),

@@ -22,6 +22,8 @@ pub mod deltas;
 pub mod entry;
 mod host;
 #[cfg(feature = "all")]
+pub mod links;
+#[cfg(feature = "all")]
 pub mod network;
 pub mod questions;
 pub mod reading;

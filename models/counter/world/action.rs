@@ -84,7 +84,7 @@ pub(super) enum Action {
     Round,
     /// Replaces the cluster at the start of a script.
     Deploy(Topology, Feature),
-    /// Rules out [`Action::Run`] in a script, so that counterexamples show every step.
+    /// Rules out [`Action::Run`] in a script, because a counterexample that ends in a cycle opens no step.
     ShowSteps,
     /// Changes the default order in a script: the last links go first, and publications last.
     Reverse,

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::sync::LazyLock;
 
 use concord_counter::process::Budget;
-use concord_counter::transfer::{Capacity, Config};
+use concord_counter::transfer::{Capacity, Config, Thresholds};
 use concord_counter::{Generation, MAX_AMOUNT};
 use concord_model_harness::world::{Audience, Setup};
 use serde::{Deserialize, Serialize};
@@ -226,7 +226,34 @@ impl Deployment {
         config.max_pending_bytes = 2 * self.scale * ENTRY_BYTES;
         config.message_bytes = self.scale * ENTRY_BYTES;
         config.max_depth = self.nodes as u8;
+        if self.has_small_thresholds() {
+            config.thresholds = self.small_thresholds();
+        }
         config
+    }
+
+    /// Returns whether a few entries cross each threshold. The larger scales keep the thresholds of real nodes.
+    pub(super) fn has_small_thresholds(&self) -> bool {
+        self.scale < 3
+    }
+
+    fn small_thresholds(&self) -> Thresholds {
+        let mut thresholds = Thresholds {
+            slice_len: 2 * self.scale,
+            coarse_ranges: 2,
+            flat_queue_bytes: (self.scale - 1) * ENTRY_BYTES,
+            prefetch_scans: 1,
+            misses_per_throttle: 4,
+            migrated_together: 1,
+            listed_bytes: 3,
+            ..Thresholds::default()
+        };
+        // Where each message has one entry anyway, a window that changes would only split states.
+        if self.scale > 1 {
+            thresholds.min_window = ENTRY_BYTES / 2;
+            thresholds.initial_window = 3 * ENTRY_BYTES / 2;
+        }
+        thresholds
     }
 
     /// Returns limits of a few entries, so that evictions, folds and checkpoints overlap.

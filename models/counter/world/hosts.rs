@@ -192,6 +192,7 @@ impl Cluster {
                     let value = saturate(increments.saturating_sub(decrements));
                     story::outcome(&format_args!("and gets {value}"));
                 }
+                node.try_accepting_loss()?;
                 witnessed.record("read_refused", !is_answered);
                 witnessed.record(
                     "serves_during_repair",
@@ -201,7 +202,9 @@ impl Cluster {
             NodeStep::List => {
                 node.try_scan()?;
                 node.try_handles()?;
+                node.try_rare_entries()?;
                 node.try_fork()?;
+                node.try_lost_ticket()?;
                 node.try_merge_after_prefetch()?;
                 node.check_pass()?;
                 node.read_all()?;

@@ -30,6 +30,7 @@ mod view;
 use std::hash::{Hash, Hasher};
 
 use action::{Action, LinkStep, NodeStep, Route};
+use concord_checker::engine::Walks;
 use concord_checker::registry::Variant;
 use concord_counter::transfer::{Message, Reply};
 use concord_model_harness::shared::Shared;
@@ -59,7 +60,12 @@ use crate::reading::Counter;
 
 /// Returns the sampled model of counter nodes.
 pub fn model() -> Sample<impl Observable<Reading = Counter>> {
-    walks::model::<Cluster>()
+    // A user's question has only one search beside its walks. Here, the presets leave less for the walks to find.
+    const WALKS: u64 = 200;
+    Sample {
+        walks: Walks::new(0, WALKS, Cluster::DEPTH).weighted(Cluster::KINDS),
+        ..walks::model::<Cluster>()
+    }
 }
 
 /// Returns the sampled model to which users add properties.
@@ -157,7 +163,7 @@ impl World for Cluster {
     }
 
     fn is_choice(action: &Action) -> bool {
-        matches!(action, Action::Node(_, NodeStep::Turn))
+        matches!(Self::kind(action), "turn" | "deploy")
     }
 
     fn fair_group(action: &Action) -> Option<u32> {

@@ -12,7 +12,7 @@ use concord_model_harness::world::Witnessed;
 use concord_search::model::MarkKind;
 
 use super::action::{Action, LinkStep, Outage, Route};
-use super::deployment::{Deployment, DriverBug, Feature, NAMES};
+use super::deployment::{Deployment, DriverBug, ENTRY_BYTES, Feature, NAMES};
 use super::events::Flight;
 use super::node::Node;
 use super::posts::SHARED;
@@ -95,10 +95,31 @@ impl Connection {
         self.in_flight.clone().expect("a message is in flight")
     }
 
+    /// Tells the sender that this connection to `peer` has ended. Its core decides what the next one continues with.
+    fn suspend(&self, node: &mut Node, peer: usize) {
+        let receiver = self.receiver;
+        node.kept.retain(|(other, _)| *other != receiver);
+        if let Some((lost, sender)) = &self.in_flight {
+            let bytes = match self.outage {
+                Outage::Oversized => usize::MAX,
+                Outage::Long | Outage::Short => lost.entry_count() * ENTRY_BYTES,
+            };
+            node.replica.keep_if_oversized(receiver, lost, bytes);
+            if self.outage != Outage::Long
+                && node.replica.clone().take_kept_message(receiver).is_some()
+            {
+                node.kept.push((receiver, Arc::clone(sender)));
+            }
+        }
+        node.suspend_sending(peer, receiver, self.outage);
+    }
+
     fn slices(&self, message: &Message, deployment: Deployment) -> Vec<Message> {
-        // Every third connection has messages of one slice.
-        let slice_len = deployment.scale * [1, 2, 100][self.number as usize % 3];
-        message.clone().into_slices_of(slice_len)
+        // Every third connection has the slices of a real node, so that its messages stay whole.
+        match self.number as usize % 3 {
+            2 => message.clone().into_slices(),
+            habit => message.clone().into_slices_of(deployment.scale << habit),
+        }
     }
 }
 
@@ -357,21 +378,7 @@ impl Cluster {
             LinkStep::SenderTimeout | LinkStep::ResetSender => {
                 self.is_steady = false;
                 if lane.open().sender == Sender::Active {
-                    let receiver = lane.open().receiver;
-                    let (node, connection) = (&mut *self.nodes[from], lane.open());
-                    node.kept.retain(|(peer, _)| *peer != receiver);
-                    if connection.outage == Outage::Oversized
-                        && let Some((lost, sender)) = &connection.in_flight
-                    {
-                        node.replica.keep_if_oversized(receiver, lost, usize::MAX);
-                        node.kept.push((receiver, Arc::clone(sender)));
-                    }
-                    if connection.outage == Outage::Long {
-                        node.replica.stop_sending(receiver);
-                        node.overtaken.retain(|peer| *peer != receiver);
-                    } else {
-                        node.suspend_sending(to, receiver);
-                    }
+                    lane.open().suspend(&mut self.nodes[from], to);
                 }
                 self.nodes[from].close_session(lane.open().number, to);
                 self.close_at(index, from);
@@ -639,7 +646,11 @@ impl Cluster {
             .next_slice()
             .is_some_and(|slice| slice.entry_count() > 0);
         if connection.has_receiver && has_entries {
-            self.nodes[route.to].prefetch(connection.number, &mut incoming)?;
+            // Half of the connections stop after one slice, which leaves the other lookups to the merge.
+            let stops = connection.number % 4 < 2;
+            self.nodes[route.to].repeat("a prefetch", |node| {
+                Ok(!node.prefetch(connection.number, &mut incoming)? || stops)
+            })?;
         }
         connection.traffic = Traffic::Message(Shared::new(incoming));
         Ok(())

@@ -4,7 +4,8 @@ use std::ops::{ControlFlow, Deref, DerefMut};
 use std::sync::Arc;
 
 use concord_counter::process::{
-    self, CommitMode, Incoming, Options, Process, Staging, Store as _, SyncPolicy,
+    self, Applied, CommitMode, Incoming, MemoryStore, Options, Process, Staging, Store as _,
+    SyncPolicy,
 };
 use concord_counter::shell::{Counted, Live};
 use concord_counter::transfer::{Cache, Entries, Incarnation, Message, Origin, Sweep, Table as _};
@@ -25,6 +26,8 @@ use super::store::Store;
 
 /// The number of slices and pauses after which a process must have done the work that a caller waits for.
 const MAX_SLICES: usize = 2_000;
+/// The memory that a cache has for the names of writers, beyond its capacity.
+const WRITER_LIST_BYTES: usize = 1 << 10;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Node {
@@ -93,6 +96,9 @@ impl Node {
         store.running = Default::default();
         store.running.incarnation = incarnation;
         store.running.logged = entries.clone();
+        if !deployment.has_small_thresholds() {
+            store.running.max_skipped = MemoryStore::default().max_skipped();
+        }
         if deployment.bug == Some(DriverBug::EvictedTotalForgotten) {
             store.running.hidden_writer = Some(Arc::clone(&writer));
         }
@@ -200,9 +206,6 @@ impl Node {
             if fits { "fit" } else { "overflow" }
         );
         self.observe()?;
-        if is_admitted && amount > 0 {
-            self.check_total(direction, path)?;
-        }
         // A Redis client gets the sums of the receipt, and a later read gets those of the cache.
         let replied = receipt.and_then(|receipt| receipt.sums);
         for sums in [replied, self.cached_sums(path)].into_iter().flatten() {
@@ -216,26 +219,6 @@ impl Node {
         } else {
             self.commit_with(&[], CommitMode::Written)
         }
-    }
-
-    /// Checks the total of a sub-counter with a staged count, by adding 1 and taking it back as a rollback does.
-    fn check_total(&mut self, direction: Direction, path: &str) -> Outcome {
-        let key = store_key(direction, path, &self.writer);
-        let expected = self.committed.get(&key).total + self.staged.get(&key).total;
-        let name = self.name();
-        let mut cache = self.own_staging().cache();
-        let Some(mut cached) = cache.get(path).filter(|_| expected < u64::MAX) else {
-            return Ok(());
-        };
-        let total = cached.add(direction, 1) - 1;
-        cached.unstage(direction, 1);
-        ensure!(
-            COUNTED_EXACTLY_ONCE,
-            total == expected,
-            "{name} has {total} as the total of its own {} of /{path}, expected {expected}",
-            ["increments", "decrements"][direction as usize]
-        );
-        Ok(())
     }
 
     /// Adds a count to the references, unless it would overflow (CTR-30).
@@ -270,7 +253,15 @@ impl Node {
     /// Commits the staged counts and these `totals` of handles, and checks the written versions against the references.
     pub(super) fn commit_with(&mut self, totals: &[Counted], mode: CommitMode) -> Outcome {
         let name = self.name();
-        self.commit(totals, mode)?;
+        let was_published = !self.has_unpublished();
+        let committed = self.commit(totals, mode);
+        ensure!(
+            COUNTED_EXACTLY_ONCE,
+            !matches!(committed, Err(process::Error::Store(Applied::No, _)))
+                || self.storage.store.running.logged == self.committed,
+            "{name} has written a commit, but tells its clients that they can repeat their counts"
+        );
+        committed?;
         // The counts of an open transaction stay staged, so the store must be unchanged.
         if self.staging.is_in_transaction() {
             return self.observe();
@@ -296,6 +287,9 @@ impl Node {
             written.is_empty() || running.ticket.is_none(),
             "{name} commits {written}, although a ticket lets another process resume its generation"
         );
+        if !written.is_empty() {
+            self.check_after_commit(was_published)?;
+        }
         self.committed.join(&written);
         self.observe()?;
         if mode == CommitMode::Synced {
@@ -305,6 +299,27 @@ impl Node {
         if let Some(clients) = self.observed() {
             clients.acknowledge();
         }
+        Ok(())
+    }
+
+    /// Checks the duties of a commit beside its record (CTR-36).
+    fn check_after_commit(&self, was_published: bool) -> Outcome {
+        let name = self.name();
+        ensure!(
+            PUBLISHES_IN_TIME,
+            self.has_counted() && (!was_published || self.storage.store.running.wakeup.is_set()),
+            "{name} should announce its commit to its senders and in its status, but does not"
+        );
+        let capacity = self.deployment.budget(self.index).counters;
+        let cache = self.cache();
+        ensure!(
+            PUBLISHES_IN_TIME,
+            cache.counters() <= capacity.counters
+                && cache.peer_version_bytes() <= capacity.bytes + WRITER_LIST_BYTES,
+            "after a commit, {name} caches {} counters and {} bytes of versions, which exceed its memory",
+            cache.counters(),
+            cache.peer_version_bytes()
+        );
         Ok(())
     }
 
@@ -414,7 +429,15 @@ impl Node {
                 "{name} publishes {new:#}, but has committed {:#}",
                 self.committed
             );
+            ensure!(
+                PUBLISHES_IN_TIME,
+                self.storage.store.running.wakeup.is_set(),
+                "{name} publishes {new}, but lets its senders sleep"
+            );
             self.published = table;
+        }
+        if self.storage.store.running.wakeup.is_set() {
+            self.storage.store.running.wakeup = Default::default();
         }
         Ok(())
     }
@@ -477,7 +500,16 @@ impl Node {
             connection,
             incarnation: session.origin,
         };
+        let depth = self.depth();
+        let was_complete = self.replica.is_complete();
         let changed = self.receive(origin, incoming)?;
+        ensure!(
+            PUBLISHES_IN_TIME,
+            self.replica.is_complete() == was_complete
+                || self.storage.store.running.wakeup.is_set(),
+            "{} reaches depth {depth}, but lets its senders sleep",
+            self.name()
+        );
         // The count entries that a merge adds to its message have a reference of their own.
         let mut implied = Versions::of(&changed)
             .beyond(&newer)

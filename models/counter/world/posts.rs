@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use concord_counter::transfer::{Action, Version};
+use concord_counter::process::MemoryStore;
+use concord_counter::transfer::{Action, Entries, Version};
 use concord_counter::{DataKey, Direction};
 use concord_model_harness::story;
 use concord_model_harness::world::Witnessed;
@@ -101,6 +102,9 @@ impl History {
         if !store.database.needs_migration {
             return Ok(());
         }
+        if store.database.has_recorded_action {
+            try_migration()?;
+        }
         let recorded = Vec::from_iter(store.database.has_recorded_action.then(|| action(0)));
         let missing = Versions::of(&Action::missing_entries(store, NAMES[node], &recorded)?);
         let database = store.transaction()?;
@@ -114,16 +118,61 @@ impl History {
     }
 }
 
+/// Returns the entry in which an earlier release on `node` has counted the first action once.
+fn earlier_count(node: &str, direction: Direction) -> (String, Version) {
+    let writer = format!("/{node}/{:032x}", u64::MAX);
+    let version = Version {
+        priority: 1,
+        total: 1,
+    };
+    (store_key(direction, ACTIONS[0].1, &writer), version)
+}
+
+/// Migrates a store that several nodes have counted in, under its own name and under a new one (CTR-48).
+fn try_migration() -> Outcome {
+    let version = |priority, total| Version { priority, total };
+    let entry = |direction, path, node: &str| {
+        (
+            store_key(direction, path, &format!("/{node}/{:032x}", 1)),
+            version(2, 2),
+        )
+    };
+    let tag = |id: &str, adder: &str| format!("/ACTIONS/{id}/p/{adder}{SHARED}");
+    let stored = [
+        entry(Direction::Incr, "p", "a"),
+        entry(Direction::Incr, "p", "b"),
+        entry(Direction::Incr, "p", "c"),
+        entry(Direction::Decr, "p", "b"),
+        // Other counters say nothing about the first action.
+        entry(Direction::Incr, "p/0", "d"),
+        entry(Direction::Decr, "p/b", "b"),
+        entry(Direction::Incr, "q", "d"),
+        // An upgraded peer has added the second action, whose count entries are missing.
+        (tag("v", "c"), version(1, 0)),
+    ];
+    let store = MemoryStore::from(Entries::from_iter(stored));
+    let count = (
+        store_key(Direction::Incr, "p", &format!("/v{SHARED}")),
+        version(1, 1),
+    );
+    for (node, recorder, revision) in [("b", "@b", 3), ("d", "@a", 1)] {
+        let Ok(missing) = Action::missing_entries(&store, node, &[action(0)]);
+        let expected =
+            Entries::from_iter([(tag("u", recorder), version(1, revision)), count.clone()]);
+        ensure!(
+            ACTIONS_COUNT_ONCE,
+            missing == expected,
+            "the migration of another store on {node} would write {missing:?}, expected {expected:?}"
+        );
+    }
+    Ok(())
+}
+
 impl Store {
     /// Returns a store in which an earlier release has recorded and counted the first action.
     pub(super) fn of_earlier_release(node: usize) -> Self {
         let mut store = Self::new();
-        let writer = format!("/{}/{:032x}", NAMES[node], u64::MAX);
-        let key = store_key(Direction::Incr, ACTIONS[0].1, &writer);
-        let version = Version {
-            priority: 1,
-            total: 1,
-        };
+        let (key, version) = earlier_count(NAMES[node], Direction::Incr);
         store.database.entries.0.insert(key.into(), version);
         store.database.needs_migration = true;
         store.database.has_recorded_action = true;
@@ -141,6 +190,74 @@ impl Node {
         };
         let count = total(Direction::Incr, "") - total(Direction::Decr, "");
         (count, total(Direction::Decr, "%"))
+    }
+
+    /// Returns the tags that have the id of an action.
+    fn tags_of(&self, number: usize) -> impl Iterator<Item = (&str, Version)> {
+        let has_id = move |other: usize| ACTIONS[other].0 == ACTIONS[number].0;
+        let entries = self.committed.iter_from("");
+        entries.filter(move |(key, _)| tagged(key).is_some_and(has_id))
+    }
+
+    /// Checks the facts by which a node confirms a repeated removal, or postpones one (CTR-48).
+    pub(super) fn check_tags(&self) -> Outcome {
+        for number in (0..ACTIONS.len()).filter(|_| self.deployment.has_actions()) {
+            let action = action(number);
+            let mut live = self
+                .tags_of(number)
+                .filter(|(_, it)| it.priority % 2 == 1)
+                .peekable();
+            let is_taken_back = live.peek().is_none() && self.tags_of(number).next().is_some();
+            let expected = (is_taken_back, live.any(|(key, _)| is_recorded(key)));
+            let found = (
+                action.is_taken_back(&self.storage)?,
+                action.may_be_outdated(&self.storage)?,
+            );
+            ensure!(
+                ACTIONS_COUNT_ONCE,
+                found == expected,
+                "{} finds the action {} taken back and possibly outdated: {found:?}, expected {expected:?}",
+                self.name(),
+                ACTIONS[number].0
+            );
+        }
+        Ok(())
+    }
+
+    /// If only recorded tags of the first action are live, lets a copy learn that their stores were outdated backups. The
+    /// earlier release may have taken the action back, so only a new addition can be removed (CTR-48).
+    fn try_outdated_backups(&self) -> Outcome {
+        let live = Vec::from_iter(self.tags_of(0).filter(|(_, it)| it.priority % 2 == 1));
+        let recorders = live
+            .iter()
+            .map(|(key, _)| key.split_once("/@")?.1.strip_suffix(SHARED));
+        let Some(recorders) = recorders
+            .collect::<Option<Vec<_>>>()
+            .filter(|it| !it.is_empty())
+        else {
+            return Ok(());
+        };
+        let (mut copy, action) = (self.spare_copy(), action(0));
+        let decrement = |node| earlier_count(node, Direction::Decr);
+        copy.merge(recorders.into_iter().map(decrement).collect())?;
+
+        let value = |copy: &mut Self| -> Outcome<i128> {
+            let [increments, decrements] = copy.sums(action.counter())?;
+            Ok(increments.cast_signed() - decrements.cast_signed())
+        };
+        let mut changes = Vec::new();
+        for direction in [Direction::Decr, Direction::Incr, Direction::Decr] {
+            let before = value(&mut copy)?;
+            copy.act(&action, direction)?;
+            changes.push(value(&mut copy)? - before);
+        }
+        ensure!(
+            ACTIONS_COUNT_ONCE,
+            changes == [0, 1, -1] && !action.is_taken_back(&copy.storage)?,
+            "if its recorded action were outdated, a removal, an addition and a removal at {} would count {changes:?}",
+            self.name()
+        );
+        Ok(())
     }
 }
 
@@ -163,6 +280,9 @@ impl Cluster {
             );
             story::outcome(&"but the call is refused during a repair");
             return Ok(());
+        }
+        if !adds && number == 0 {
+            node.try_outdated_backups()?;
         }
         // A kill can end the call after its record is written, so the history learns its effect from a copy.
         let expected = Versions::of(&node.spare_copy().act(&action, direction)?);

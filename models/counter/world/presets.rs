@@ -7,7 +7,7 @@ use concord_model_harness::world::preset::{self, Searched as _};
 use concord_model_harness::world::{Requirement, World as _};
 
 use super::Cluster;
-use super::action::{Action, NodeStep};
+use super::action::{Action, LinkStep, NodeStep, Route};
 use super::deployment::{Feature, Topology};
 use super::properties::*;
 use crate::reading::Counter;
@@ -33,6 +33,8 @@ pub fn presets() -> Vec<(
         transfer(),
         overflow(),
         folds(),
+        sweeps(),
+        backlog(),
         sources(),
         large(),
         unsynced(),
@@ -184,15 +186,15 @@ fn syncs() -> Preset {
         "counter/syncs",
         "Checks the current core on a node that commits during its periodic syncs, and loses \
          power.",
-        &[("calls", 4), ("power_failures", 1), ("preemptions", 0)],
+        &[("calls", 5), ("power_failures", 1), ("preemptions", 0)],
     )
     .full(&[("calls", 6), ("crashes", 1)])
     .after(CAUGHT_UP, |script| {
         deploy(script, Topology::Mesh, Feature::PeriodicSync)
     })
     .only(
-        "the only calls are increments and syncs, and no node crashes in the middle of a step",
-        |cluster, action| increments(cluster, action) || is_any(action, &["sync"]),
+        "the only calls are increments, syncs and removals of the log, and no node crashes in the middle of a step",
+        |cluster, action| increments(cluster, action) || is_any(action, &["sync", "remove_log"]),
     )
     .reaches("merged", REPLICATED)
 }
@@ -292,6 +294,39 @@ fn sources() -> Preset {
     )
     .only(INCREMENTS, increments)
     .reaches("merged", &[CONVERGENCE, SENDS_EVERY_CHANGE])
+}
+
+fn backlog() -> Preset {
+    Preset::new(
+        "counter/backlog",
+        "Checks the current core on a mesh whose links fail while one node has only a part of another's queue.",
+        &[
+            ("replicas", 3),
+            ("keys", 3),
+            ("scale", 2),
+            ("faulty_nodes", 2),
+            ("calls", 1),
+            ("cuts", 1),
+            ("disconnects", 1),
+            ("preemptions", 0),
+        ],
+    )
+    .full(&[("preemptions", 1)])
+    .after(
+        "at the start, the second node has the first one's count of every key, and some of these are on their way to the last node",
+        |script| {
+            script.settle();
+            let deployment = script.world().deployment;
+            for key in 0..deployment.keys {
+                script.take(Action::Node(0, NodeStep::Stream(key)));
+            }
+            let route = |to| Route { from: 0, to, lane: 0 };
+            script.take(Action::Link(route(1), LinkStep::Drain));
+            script.take(Action::Link(route(deployment.nodes - 1), LinkStep::Send));
+        },
+    )
+    .only(INCREMENTS, increments)
+    .reaches("merged", &[CONVERGENCE, COMPLETE_HAS_ALL])
 }
 
 fn posts() -> Preset {
@@ -467,6 +502,37 @@ fn folds() -> Preset {
     .reaches("killed_in_step", RECOVERED)
 }
 
+fn sweeps() -> Preset {
+    Preset::new(
+        "counter/sweeps",
+        "Checks the current core on a node that commits and reconnects in the middle of a publication.",
+        &[
+            ("keys", 3),
+            ("scale", 2),
+            ("calls", 2),
+            ("disconnects", 1),
+            ("preemptions", 0),
+        ],
+    )
+    .full(&[("calls", 3), ("preemptions", 1)])
+    .after(
+        "at the start, the first of the connected nodes has counted every key, and has published all but the last",
+        |script| {
+            script.settle();
+            script.take(Action::Reverse);
+            script.take(Action::Node(0, NodeStep::CountAll));
+            script.take(Action::Node(0, NodeStep::Commit));
+            for _ in 1..script.world().deployment.keys {
+                if script.world().nodes[0].has_unpublished() {
+                    script.take(Action::Node(0, NodeStep::Publish));
+                }
+            }
+        },
+    )
+    .only(INCREMENTS, increments)
+    .reaches("merged", &[PUBLISHES_IN_TIME, CONVERGENCE])
+}
+
 fn workload() -> Preset {
     Preset::new(
         "counter/workload",
@@ -501,7 +567,7 @@ fn unsynced() -> Preset {
         "Checks the current core under a fixed workload, on nodes that sync periodically or on \
          demand.",
         &[
-            ("keys", 4),
+            ("keys", 6),
             ("scale", 2),
             ("page_entries", 5),
             ("writers", 2),

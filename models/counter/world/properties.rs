@@ -94,7 +94,7 @@ pub(super) const PUBLISHES_IN_TIME: Requirement = Requirement {
     ids: "CTR-36 CTR-38",
     statement: comparison!(
         "A commit is published by the end of its sweep, and before a peer's copy of it is merged. An eviction \
-                makes room."
+                makes room, and each change wakes the senders."
     ),
 };
 pub(super) const SINGLE_WRITER: Requirement = Requirement {

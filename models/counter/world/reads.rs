@@ -54,6 +54,7 @@ impl Node {
     pub(super) fn read_all(&mut self) -> Outcome {
         let name = self.name();
         self.try_counts()?;
+        self.check_tags()?;
         let page_len = self.deployment.scale;
         let mut listed = Vec::new();
         let mut cursor = Some(String::new());
@@ -68,7 +69,10 @@ impl Node {
             cursor = page.next;
         }
         let mut positions = self.cache().positions();
-        let cached = self.cache().list(&mut positions, usize::MAX);
+        let mut cached = Vec::new();
+        for _ in positions.clone() {
+            cached.extend(self.cache().list(&mut positions, usize::MAX));
+        }
         let mut stored = 0;
         let mut counted = 0;
         for path in self.deployment.paths() {

@@ -95,7 +95,7 @@ impl History {
         let mut rest = payloads.iter().copied();
         // Each batch takes at least one record.
         for _ in payloads {
-            let batch = Replay::decode_batch(&mut rest, 6).unwrap_or_default();
+            let batch = Replay::decode_sorting(&mut rest, 6, 2).unwrap_or_default();
             for (key, version) in batch.entries.iter() {
                 entries.0.insert(key.into(), version);
             }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use concord_counter::transfer::{Incarnation, Message, Version};
 
+use super::action::Outage;
 use super::deployment::NAMES;
 use super::node::Node;
 use super::properties::{Outcome, ensure};
@@ -80,10 +81,18 @@ impl Node {
         self.note_omissions(&Versions::default(), self.incarnation);
     }
 
-    pub(super) fn suspend_sending(&mut self, peer: usize, receiver: Incarnation) {
-        self.replica
-            .suspend_sending(NAMES[peer], receiver, 2 * PERIOD);
-        self.interrupted.push(receiver);
+    pub(super) fn suspend_sending(&mut self, peer: usize, receiver: Incarnation, outage: Outage) {
+        if outage == Outage::Long {
+            // A timeout of zero lets this transfer expire, without time passing for the others.
+            self.replica
+                .suspend_sending(NAMES[peer], receiver, Duration::ZERO);
+            self.replica.elapse(Duration::ZERO);
+            self.overtaken.retain(|other| *other != receiver);
+        } else {
+            self.replica
+                .suspend_sending(NAMES[peer], receiver, 2 * PERIOD);
+            self.interrupted.push(receiver);
+        }
     }
 
     pub(super) fn bypass(&mut self, connection: u64) {

@@ -1,7 +1,9 @@
 //! The simulated store as a process uses it, with the conditions under which each of its operations is safe.
 
+use std::hash::{Hash, Hasher};
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use concord_counter::Generation;
 use concord_counter::process::{self, Append, Fold};
@@ -33,6 +35,37 @@ pub(super) struct Running {
     pub(super) logged: Versions,
     /// The writer whose entries a lookup misses, in a variant.
     pub(super) hidden_writer: Option<Arc<str>>,
+    /// The number of entries that a lookup skips before it starts a new scan.
+    pub(super) max_skipped: usize,
+    pub(super) wakeup: Wakeup,
+}
+
+/// Whether the process has woken its senders in the current call. It is no part of a state's identity.
+#[derive(Default)]
+pub(super) struct Wakeup(AtomicBool);
+
+impl Wakeup {
+    pub(super) fn is_set(&self) -> bool {
+        self.0.load(Relaxed)
+    }
+}
+
+impl Clone for Wakeup {
+    fn clone(&self) -> Self {
+        Self(self.is_set().into())
+    }
+}
+
+impl PartialEq for Wakeup {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Wakeup {}
+
+impl Hash for Wakeup {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl Running {
@@ -206,6 +239,10 @@ impl process::Store for Store {
     fn revoke_ticket(&mut self, ticket: Ticket) -> bool {
         self.running.ticket.take_if(|it| *it == ticket).is_some()
     }
+
+    fn wake(&self) {
+        self.running.wakeup.0.store(true, Relaxed);
+    }
 }
 
 impl Table for Store {
@@ -222,5 +259,9 @@ impl Table for Store {
             Some(writer) if key.ends_with(writer) => ControlFlow::Continue(()),
             _ => visit(key, version),
         })
+    }
+
+    fn max_skipped(&self) -> usize {
+        self.running.max_skipped
     }
 }

@@ -4,15 +4,22 @@ use std::collections::BTreeSet;
 
 use concord_counter::keys::saturate;
 use concord_counter::process::{self, CommitMode, Cursor, Incoming, Process};
-use concord_counter::transfer::{Incarnation, Message, Origin, Version};
+use concord_counter::transfer::{Entries, Incarnation, Message, Origin, Replica, Version};
 use concord_counter::{DataKey, Direction};
 
 use super::deployment::path;
-use super::node::{Node, delta};
+use super::node::Node;
 use super::posts::action;
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, Versions, store_key, sums_text};
 use super::store::Store;
+
+/// The number of handles of one counter, which exceeds that of its slots.
+const HANDLES: usize = 18;
+/// The most keys that a thread's writer counts. Their counts fill more than one block.
+const WRITER_KEYS: usize = 10;
+/// The number of strangers that count one key, which exceeds that of the writers that a small cache lists.
+const WRITERS: usize = 10;
 
 /// A peer that is not part of the world.
 pub(super) const STRANGER: Origin<'_> = Origin {
@@ -31,6 +38,8 @@ impl Node {
 
     /// Counts two keys in a transaction, while other threads commit and publish.
     pub(super) fn run_transaction(&mut self, key: usize) -> Outcome {
+        self.try_rollback(key)
+            .map_err(|halt| halt.after("a rollback"))?;
         self.own_staging().begin_transaction();
         self.count(key, Direction::Incr)?;
         self.flush()?;
@@ -45,6 +54,39 @@ impl Node {
         self.count((key + 1) % self.deployment.keys, Direction::Decr)?;
         self.own_staging().end_transaction(true);
         Ok(())
+    }
+
+    /// Stages the counts of a transaction and takes them back, which must leave no trace (CTR-42).
+    fn try_rollback(&self, key: usize) -> Outcome {
+        let mut copy = self.spare_copy();
+        let next = (key + 1) % self.deployment.keys;
+        let [first, second] = [key, next].map(path);
+        copy.own_staging().begin_transaction();
+        let stage = |copy: &mut Process<Store>,
+                     &(path, direction, amount): &(&str, Direction, u64)| {
+            Process::count(copy, direction, path, amount).is_ok()
+        };
+        let mut counts = vec![
+            (first, Direction::Incr, 1),
+            (first, Direction::Incr, 0),
+            (first, Direction::Decr, 2),
+        ];
+        counts.retain(|count| stage(&mut copy, count));
+        // This count stays, and its counter takes the place of the first among the staged ones.
+        if next != key {
+            copy.count(next, Direction::Decr)?;
+        }
+        counts.extend(Some((second, Direction::Decr, 3)).filter(|count| stage(&mut copy, count)));
+        for (path, direction, amount) in counts {
+            if let Some(cached) = copy.own_staging().cache().get(path) {
+                cached.unstage(direction, amount);
+            }
+        }
+        copy.own_staging().end_transaction(true);
+        copy.observe()?;
+        copy.clone().read_all()?;
+        copy.check_status()?;
+        copy.flush()
     }
 
     /// Checks that a process whose write or transaction has failed makes nothing further durable or visible to peers.
@@ -86,63 +128,197 @@ impl Node {
         Ok(())
     }
 
-    /// Counts through handles across two commits and a merge, and reads without the lock.
+    /// Counts through handles and writers across two commits and merges, and reads without the lock.
     pub(super) fn try_handles(&self) -> Outcome {
         let mut copy = self.spare_copy();
+        let live = copy.own_staging().live().clone();
         // Any counter will do. The choice changes with the incarnation, so that it is not always the same one.
-        let path = path(self.incarnation as usize % self.deployment.keys);
-        let key = DataKey::new(path);
-        // The counts below must not overflow, so a counter whose sums are already huge is skipped.
-        if self
-            .expected_sums(path)
-            .iter()
-            .any(|sum| *sum > u128::from(u64::MAX / 2))
-        {
-            return Ok(());
-        }
+        let hot = path(self.incarnation as usize % self.deployment.keys);
+        let key = DataKey::new(hot);
+        // The reader exists before its counter is loaded, and must get this count exactly once.
+        drop(live.reader(&key));
+        copy.merge_from_stranger(&[(hot, Direction::Incr, 0, version(1))])?;
         copy.load(&key)?;
         copy.observe()?;
-        let live = copy.staging.live().clone();
-        let check = |copy: &Self| -> Outcome {
-            let sums = DIRECTIONS.map(|direction| live.reader(&key).sum(direction));
-            let expected = copy.expected_sums(path).map(saturate);
-            ensure!(
-                READS_ARE_EXACT,
-                sums == expected,
-                "a thread of {} reads /{path} as {}, expected {}",
-                self.name(),
-                sums_text(sums),
-                sums_text(expected)
-            );
-            Ok(())
-        };
-        // Commits and messages carry totals, not amounts. The handle and the stranger each count 1 per round, so the
-        // total of each is `round`.
+
         for round in 1..=2 {
-            live.handle(&key, Direction::Incr).add_one();
-            copy.expect_count(Direction::Incr, path, 1);
-            copy.commit_with(
-                &[((Direction::Incr, key.clone()), round)],
-                CommitMode::Synced,
-            )?;
-            Process::count(&mut *copy, Direction::Decr, path, 1)?;
-            copy.expect_count(Direction::Decr, path, 1);
-            copy.observe()?;
-            let theirs = store_key(Direction::Decr, path, &format!("/stranger/{:032x}", 0));
-            // This call bypasses the references for the store and for reads, so both are updated by hand.
-            copy.receive_unchecked(&theirs, round)?;
-            copy.committed
-                .0
-                .insert(theirs.as_str().into(), version(round));
-            copy.oracle
-                .merge(&delta(&[(theirs, version(round))].into_iter().collect()));
-            // The merge must reach a reader of the loaded counter without a further load.
-            check(&copy)?;
-            // The store now has the handle's total too, and loading again must not add it a second time.
+            // The last handles share the slots of the first, and the next round reuses all slots.
+            let handles = Vec::from_iter((0..HANDLES).map(|_| live.handle(&key, Direction::Incr)));
+            for handle in &handles {
+                copy.count_live(Direction::Incr, hot, || handle.add_one())?;
+            }
+            let mut local = live.local_handle(&key, Direction::Decr);
+            copy.count_live(Direction::Decr, hot, || local.add_one())?;
+            let mut writer = live.writer();
+            for path in (0..self.deployment.keys.min(WRITER_KEYS)).map(path) {
+                copy.count_live(Direction::Incr, path, || _ = writer.increment(path))?;
+                copy.count_live(Direction::Decr, path, || _ = writer.decrement(path))?;
+            }
+            copy.check_readers(hot)?;
+
+            // The totals of a flush whose write has failed must come again.
+            live.flush().counted(&mut Vec::new());
+            let (mut flush, mut totals) = (live.flush(), Vec::new());
+            flush.counted(&mut totals);
+            copy.commit_with(&totals, CommitMode::Synced)?;
+            flush.done();
+
+            // A request and a merge must reach the readers without a further load. The second merge nearly fills the sum.
+            if copy.expect_count(Direction::Decr, hot, 1) {
+                Process::count(&mut *copy, Direction::Decr, hot, 1)?;
+                copy.observe()?;
+            }
+            copy.check_readers(hot)?;
+            let room = u64::MAX - saturate(copy.expected_sums(hot)[0]);
+            let total = if round == 1 {
+                1
+            } else {
+                room.saturating_sub(1).max(1)
+            };
+            copy.merge_from_stranger(&[(hot, Direction::Incr, round, version(total))])?;
+            copy.check_readers(hot)?;
+            // The store now has the handles' totals too, and loading again must not add them a second time.
             copy.load(&key)?;
             copy.observe()?;
-            check(&copy)?;
+            copy.check_readers(hot)?;
         }
+        // These counts fill the sum, and the last ones are refused.
+        let handle = live.handle(&key, Direction::Incr);
+        (0..3).try_for_each(|_| copy.count_live(Direction::Incr, hot, || handle.add_one()))
+    }
+
+    /// Adds 1 through `add` if the process admits that, as it must unless the sum is full.
+    fn count_live(&mut self, direction: Direction, path: &str, add: impl FnOnce()) -> Outcome {
+        let is_admitted = self.admit(direction, &DataKey::new(path), 1).is_ok();
+        if is_admitted {
+            add();
+        }
+        ensure!(
+            COUNTED_EXACTLY_ONCE,
+            is_admitted == self.expect_count(direction, path, 1),
+            "{} misjudges whether a thread's count of /{path} would overflow",
+            self.name()
+        );
+        self.observe()
+    }
+
+    fn check_readers(&self, path: &str) -> Outcome {
+        let reader = self.staging.live().reader(&DataKey::new(path));
+        let found = (
+            DIRECTIONS.map(|it| reader.sum(it)),
+            reader.value(),
+            reader.difference(),
+        );
+        let sums = self.expected_sums(path).map(saturate);
+        let expected = (sums, self.oracle.value(path), self.oracle.difference(path));
+        ensure!(
+            READS_ARE_EXACT,
+            found == expected,
+            "a thread of {} reads the sums, the value and the difference of /{path} as {found:?}, expected {expected:?}",
+            self.name()
+        );
+        Ok(())
+    }
+
+    /// Merges one message with all oracles. Each entry has a path, a direction, the number of a writer and a version.
+    fn merge_from_stranger(&mut self, entries: &[(&str, Direction, usize, Version)]) -> Outcome {
+        let entries = entries.iter().map(|&(path, direction, writer, version)| {
+            (
+                store_key(direction, path, &format!("/stranger/{writer:032x}")),
+                version,
+            )
+        });
+        let message = merge(entries.collect());
+        self.open_session(STRANGER.connection, self.index, STRANGER.incarnation)?;
+        let mut incoming = Incoming::new(vec![message.clone()]);
+        self.repeat("a prefetch", |node| {
+            Ok(!node.prefetch(STRANGER.connection, &mut incoming)?)
+        })?;
+        self.handle(STRANGER.connection, &message, &mut incoming)?;
+        self.close_session(STRANGER.connection, self.index);
+        Ok(())
+    }
+
+    /// Merges entries that only a long life or a faulty peer brings, and then their successors.
+    pub(super) fn try_rare_entries(&self) -> Outcome {
+        let mut copy = self.spare_copy();
+        let [first, last] = [0, self.deployment.keys - 1].map(path);
+        copy.read(first)?;
+        for step in 0..3 {
+            let at = |priority: u64, total: u64| Version {
+                priority: priority + step,
+                total: total + step,
+            };
+            // The priority outgrows 32 bits, the sum outgrows 64 bits, and an entry begins without a count.
+            let mut entries = vec![
+                (first, Direction::Incr, 0, at(u32::MAX.into(), 1)),
+                (first, Direction::Decr, 0, at(1, u64::MAX - 2)),
+                (first, Direction::Decr, 1, at(1, u64::MAX - 2)),
+                (last, Direction::Incr, 1, at(1, 0)),
+            ];
+            // Later messages skip writers, so that their lookups take several scans.
+            let writers = (2..WRITERS).step_by(1 + step as usize);
+            entries.extend(writers.map(|writer| (first, Direction::Incr, writer, at(1, 1))));
+            // The first writer comes alone, so that no other takes the room for its version.
+            copy.merge_from_stranger(&entries[..1])?;
+            copy.merge_from_stranger(&entries)?;
+            copy.read(first)?;
+        }
+        let key = DataKey::new(first);
+        ensure!(
+            READS_ARE_EXACT,
+            Replica::sum(&copy.storage, Direction::Decr, &key)? == u64::MAX,
+            "a sum of {} beyond 64 bits does not saturate",
+            self.name()
+        );
+        copy.clone().read_all()?;
+
+        // Neither a client nor a peer reaches a counter through a key that is not in normal form (CTR-2).
+        let counters = copy.cache().total_counters();
+        let abnormal = format!("x/../{first}");
+        let counted = Process::count(&mut *copy, Direction::Incr, &abnormal, 1);
+        copy.load(&key)?;
+        copy.receive_unchecked(&store_key(Direction::Incr, &abnormal, "/stranger/0"), 1)?;
+        ensure!(
+            READS_ARE_EXACT,
+            matches!(counted, Err(process::Error::Key(_)))
+                && copy.cache().total_counters() == counters,
+            "{} takes {abnormal} for a counter",
+            self.name()
+        );
+        copy.check_readers(first)
+    }
+
+    /// Checks that a process commits nothing once another one may have resumed its generation (CTR-21).
+    pub(super) fn try_lost_ticket(&self) -> Outcome {
+        let mut copy = self.spare_copy();
+        copy.close()?;
+        copy.storage.store.running.ticket = None;
+        let before = copy.storage.store.running.logged.clone();
+        _ = Process::count(&mut *copy, Direction::Incr, "new", 1);
+        let results = [(); 2].map(|()| copy.commit(&[], CommitMode::Synced).is_ok());
+        ensure!(
+            SINGLE_WRITER,
+            results == [false; 2] && copy.storage.store.running.logged == before,
+            "{} should stop if another process had used its ticket, but would commit",
+            self.name()
+        );
+        Ok(())
+    }
+
+    /// Checks that a repair ends for good if an operator accepts the loss (CTR-31).
+    pub(super) fn try_accepting_loss(&self) -> Outcome {
+        if !self.replica.is_repairing() {
+            return Ok(());
+        }
+        let mut copy = self.spare_copy();
+        let has_ended = copy.begin_repair(Vec::new())?;
+        ensure!(
+            READS_SURVIVE_DAMAGE,
+            has_ended && copy.storage.store.database.lost.is_empty(),
+            "{} would keep its lost ranges if an operator accepted the loss",
+            self.name()
+        );
         Ok(())
     }
 
@@ -210,10 +386,14 @@ impl Node {
 }
 
 fn message(key: &str, total: u64) -> Incoming {
-    Incoming::new(vec![Message::Merge {
-        entries: [(key, version(total))].into_iter().collect(),
+    Incoming::new(vec![merge(Entries::from_iter([(key, version(total))]))])
+}
+
+const fn merge(entries: Entries) -> Message {
+    Message::Merge {
+        entries,
         depth: None,
-    }])
+    }
 }
 
 const fn version(total: u64) -> Version {

@@ -239,6 +239,23 @@ fn reads_of_huge_sums_are_linearizable() {
     });
 }
 
+/// Below 0, a read of the difference sums each direction under its lock, and must not mix two instants.
+#[test]
+fn reads_of_a_deficit_are_linearizable() {
+    reach("counter: a deficit", 20, None, || {
+        let live = Live::new();
+        let [up, down] = [Incr, Decr].map(|direction| live.handle(&key(), direction));
+        let reader = live.reader(&key());
+        live.load(&key(), [0, 5]);
+        let reads = thread::spawn(move || reader.difference());
+        down.add_one();
+        up.add_one();
+        let difference = reads.join().expect("a panic ends the case");
+        assert!([-5, -6].contains(&difference), "never was {difference}");
+        difference == -6
+    });
+}
+
 /// Two threads concurrently create a handle, increment and read.
 fn new_handles<H: Counts>() -> bool {
     let live = Live::new();
