@@ -20,7 +20,7 @@ pub const SYSTEM: System = System {
 const SEQUENCES: &str = "Checks the current core: each short sequence of calls on small tables is compared with a sequential reference.";
 const LARGE_TABLES: &str = "Checks the current core: sequences of calls reach the index, the store's summary, and the \
                             limits of the history and the delta log.";
-const ROUTE_TABLE: &str = "Checks the current core's plain type: each sequence of changes of a `RouteTable` is compared with a list.";
+const ROUTE_TABLE: &str = "Checks the current core's plain type: each sequence of calls on a `RouteTable` is compared with a list.";
 
 #[inline]
 fn models() -> Vec<Box<dyn Subject>> {

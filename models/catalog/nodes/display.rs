@@ -9,7 +9,8 @@ use concord_search::readable::{self, counted};
 use serde_json::Value;
 
 use super::driver_bug::PendingWrite;
-use super::history::{get, raw};
+use super::history::get;
+use super::oracle::Raw;
 use super::{BOOTSTRAP, CLIENTS, Cluster, Nodes, SYNC};
 use crate::display::{self, route, table};
 use crate::steps::{STORE, next_step};
@@ -65,7 +66,7 @@ pub(super) fn views(model: &Nodes, state: &Cluster) -> Vec<(String, String)> {
         Some((letter(node).to_string(), display::view(engine)))
     });
     let store = state.core.store();
-    let records = raw(store);
+    let records = Raw::read(store);
     let view = format!(
         "version {} {}, timestamp {}",
         records.version,
@@ -116,7 +117,7 @@ fn store(store: &Memory, settings: &Settings) -> Value {
         all => all.iter().map(delta).collect(),
     };
     let floor = get(store, keys::DELTA_FLOOR).and_then(|it| codec::decode_delta_floor(&it).ok());
-    let records = raw(store);
+    let records = Raw::read(store);
     readable::parts([
         ("version", records.version.into()),
         ("next_id", records.next_id.into()),

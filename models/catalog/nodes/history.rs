@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use concord_catalog::delta::Change;
 use concord_catalog::machine::StateLayout as _;
-use concord_catalog::store::{KeyRange, Memory};
+use concord_catalog::store::Memory;
 use concord_catalog::{Engine, Level, Route, Store as _, codec, keys};
 use concord_checker::cluster::letter;
 use concord_checker::processes::{Part, Parts};
@@ -230,7 +230,7 @@ impl History {
             return;
         }
         let before = Arc::clone(&self.last);
-        let after = raw(store);
+        let after = Raw::read(store);
         let ts = ts.unwrap_or(0);
         wrong!(
             self,
@@ -428,12 +428,12 @@ impl History {
     pub(super) fn foreign(&mut self, next: &State) {
         let ts = next.store().last_commit_ts().unwrap_or(0);
         *self.last_ts = ts.max(*self.last_ts);
-        *self.last = Arc::new(raw(next.store()));
+        *self.last = Arc::new(Raw::read(next.store()));
     }
 
     /// Forgets the commits that a rollback of the store undid.
     pub(super) fn rolled_back(&mut self, next: &State) {
-        *self.last = Arc::new(raw(next.store()));
+        *self.last = Arc::new(Raw::read(next.store()));
         Arc::make_mut(&mut self.tables).truncate(self.last.version as usize);
         *self.last_ts = next.store().last_commit_ts().unwrap_or(0);
     }
@@ -492,18 +492,6 @@ pub(super) fn mirrors(engine: &Engine, table: &[Route]) -> bool {
         let ours = engine.lookup(key).map(|route| (route.group, route.state));
         ours == owner_in(table, key)
     })
-}
-
-/// Returns the newest records of the catalog.
-pub(super) fn raw(store: &Memory) -> Raw {
-    let range = KeyRange::new(keys::ROUTE_PREFIX, Some(b"!dist|route}"));
-    let pairs = store
-        .scan_at(range, usize::MAX, u64::MAX)
-        .unwrap_or_default();
-    let pairs = pairs.iter().map(|pair| (&*pair.key, &*pair.value));
-    let version = get(store, keys::VERSION);
-    let next_id = get(store, keys::NEXT_ROUTE_ID);
-    Raw::read(version.as_deref(), next_id.as_deref(), pairs)
 }
 
 /// Returns the newest value of a key, whatever the store's last commit timestamp is.

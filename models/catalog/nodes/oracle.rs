@@ -1,8 +1,12 @@
-//! An independent decoder of the durable table, and a sequential specification of the catalog.
+//! The newest records of the store, and a sequential specification of the catalog.
 
-use concord_catalog::Route;
+use concord_catalog::store::{KeyRange, Memory, Pair};
+use concord_catalog::{Level, Route, Settings, Store as _, codec, keys};
 use serde::Serialize;
 use stateright::semantics::SequentialSpec;
+
+use super::history::get;
+use crate::oracle::sort;
 
 /// The catalog's newest records, decoded.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
@@ -15,63 +19,24 @@ pub(super) struct Raw {
 }
 
 impl Raw {
-    /// Decodes the version record, the next-id record and all pairs under the route prefix.
-    pub(super) fn read<'a>(
-        version: Option<&[u8]>,
-        next_id: Option<&[u8]>,
-        routes: impl Iterator<Item = (&'a [u8], &'a [u8])>,
-    ) -> Self {
-        let number = |raw: &[u8]| match raw {
-            [1, number @ ..] => Some(u64::from_be_bytes(number.try_into().ok()?)),
-            _ => None,
+    /// Reads the newest records, whatever the store's last commit timestamp is. `catalog/sequences` checks the decoders.
+    pub(super) fn read(store: &Memory) -> Self {
+        let range = KeyRange::new(keys::ROUTE_PREFIX, Some(keys::ROUTE_END));
+        let pairs = store.scan_at(range, usize::MAX, u64::MAX);
+        let decode = |pair: &Pair| {
+            let route = codec::decode_route(&pair.value, &Settings::strict(Level::Two)).ok()?;
+            pair.key.ends_with(&route.id.to_be_bytes()).then_some(route)
         };
-        let routes: Option<Vec<Route>> = routes.map(|(key, raw)| record(key, raw)).collect();
+        let routes: Option<Vec<Route>> = pairs.iter().flatten().map(decode).collect();
         let mut routes = routes.unwrap_or_default();
-        routes.sort_by(|a, b| {
-            let end = |route: &Route| (route.end.is_none(), route.end.clone());
-            (&a.start, end(a), a.id).cmp(&(&b.start, end(b), b.id))
-        });
+        sort(&mut routes);
+        let number = |key| codec::decode_version(&get(store, key)?).ok();
         Self {
-            version: version.and_then(number).unwrap_or(0),
-            next_id: next_id.and_then(number),
+            version: number(keys::VERSION).unwrap_or(0),
+            next_id: number(keys::NEXT_ROUTE_ID),
             routes,
         }
     }
-}
-
-/// Decodes a route record of codec version 1 or 2.
-fn record(key: &[u8], raw: &[u8]) -> Option<Route> {
-    let mut rest = raw;
-    let codec = *rest.split_off_first()?;
-    let id = number(&mut rest)?;
-    let group = number(&mut rest)?;
-    let state = *rest.split_off_first()?;
-    let parent = number(&mut rest)?;
-    let start = bytes(&mut rest)?.into();
-    let end = match *rest.split_off_first()? {
-        0 => None,
-        _ => Some(bytes(&mut rest)?.into()),
-    };
-    let split_at = match codec {
-        1 => 0,
-        _ => number(&mut rest)?,
-    };
-    let is_whole = rest.is_empty() && key.ends_with(&id.to_be_bytes());
-    is_whole.then(|| Route {
-        state: state.into(),
-        parent: (parent != 0).then_some(parent),
-        split_at: (split_at != 0).then_some(split_at),
-        ..Route::new(id, start, end, group)
-    })
-}
-
-fn number(rest: &mut &[u8]) -> Option<u64> {
-    Some(u64::from_be_bytes(rest.split_off(..8)?.try_into().ok()?))
-}
-
-fn bytes(rest: &mut &[u8]) -> Option<Vec<u8>> {
-    let length = number(rest)?;
-    Some(rest.split_off(..usize::try_from(length).ok()?)?.to_vec())
 }
 
 /// The sequential specification of the catalog, in which operations are atomic.

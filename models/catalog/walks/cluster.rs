@@ -109,7 +109,7 @@ pub(super) struct Cluster {
     pub(super) defers_records: bool,
     /// The edits of the next save, each with its seed.
     draft: Vec<(Edit, u16)>,
-    seed: u16,
+    pub(super) seed: u16,
 }
 
 impl Cluster {
@@ -320,7 +320,7 @@ impl Cluster {
     }
 
     /// Returns the call that an event begins as a task, if any.
-    fn call(&self, event: Event, random: &mut Generator) -> Option<Call> {
+    pub(super) fn call(&self, event: Event, random: &mut Generator) -> Option<Call> {
         let Snapshot {
             version, routes, ..
         } = &self.table;
@@ -412,6 +412,15 @@ impl Cluster {
     pub(super) fn crash(&mut self, node: u8) -> Checked {
         story::event(MarkKind::Crash, &letter(node));
         self.feed(Input::Crash { node });
+        // The core must ignore the inputs of a node that is down or does not exist.
+        self.feed(Input::Advance { node, task: 0 });
+        self.feed(Input::Crash { node: u8::MAX });
+        self.feed(Input::UpdateRoute {
+            node,
+            start: Bytes::new(),
+            end: None,
+            group: 1,
+        });
         self.nodes[usize::from(node)] = PlainNode::default();
         require!(
             CALLS_MATCH,

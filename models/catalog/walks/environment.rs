@@ -13,7 +13,7 @@ use super::cluster::{CLIENT, Cluster};
 use super::generator::Generator;
 use super::properties::{Checked, STORE_MATCHES, compare};
 use super::reference::Outcome;
-use super::reference::catalog::WINDOW;
+use super::reference::catalog::{WINDOW, children};
 use super::reference::store::{
     Content, DELTAS, FLOOR, NEXT_ID, ROUTES, Record, VERSION, mutations, numbered,
 };
@@ -53,7 +53,7 @@ impl Cluster {
         self.core_ts().saturating_add(1)
     }
 
-    fn put(&mut self, record: Record, commit_ts: u64) -> Checked {
+    pub(super) fn put(&mut self, record: Record, commit_ts: u64) -> Checked {
         let Mutation { key, op } = record.mutation();
         self.catalog.store.write(record, commit_ts);
         let call = match op {
@@ -114,6 +114,20 @@ impl Cluster {
         }
         self.apply(batch, random.near(&[next]), ts)?;
         self.fill()
+    }
+
+    /// Submits a batch whose second mutation has an unknown kind (D6).
+    pub(super) fn write_unknown(&mut self) -> Checked {
+        let mutations = vec![
+            Record::number("k".into(), 1).mutation(),
+            Mutation::new("l".into(), Op::Unknown),
+        ];
+        let call = StoreCall::Apply {
+            mutations,
+            start_ts: u64::MAX,
+            commit_ts: self.next_ts(),
+        };
+        self.call_store(call, Err("unknown_op"))
     }
 
     /// Writes enough keys that the store keeps a summary of its routes.
@@ -250,6 +264,24 @@ impl Cluster {
                 ..Record::delta(Delta::new(0, Vec::new()))
             },
         }
+    }
+
+    /// Writes the records of a split that the store's summary must not trust: it either commits at the last timestamp, or
+    /// gives a half the id of the last route.
+    pub(super) fn imitate_split(
+        &mut self,
+        parent: &Route,
+        key: Bytes,
+        is_backdated: bool,
+    ) -> Checked {
+        let (left, ts) = match self.table.routes.last() {
+            Some(last) if !is_backdated => (last.id, self.next_ts()),
+            _ => (self.next_id, self.core_ts()),
+        };
+        let halves = children(parent, [left, self.next_id + 1], key);
+        let mut batch = vec![Record::tombstone(numbered(ROUTES, parent.id))];
+        batch.extend(halves.map(|half| Record::route(&half, self.catalog.level)));
+        self.apply(batch, u64::MAX, ts)
     }
 
     /// Writes the record of a route again, so that it expires with the next commit.

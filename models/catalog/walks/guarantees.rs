@@ -1,5 +1,7 @@
 //! Checks the guarantees of spec 12 and 14.4 on the core alone, without the reference.
 
+use std::fmt::Display;
+
 use bytes::Bytes;
 use concord_catalog::engine::EngineRoute;
 use concord_catalog::{Engine, Error, Level, RouteState, durable};
@@ -17,8 +19,12 @@ use crate::oracle::{contains, owner_in};
 
 impl Cluster {
     /// Checks an engine that a whole sync has left unchanged. `error` is that of the sync.
-    pub(super) fn check_follows(&self, node: u8, error: Option<Error>) -> Checked {
-        let engine = self.engines(node).0;
+    pub(super) fn check_follows(
+        &self,
+        name: &dyn Display,
+        engine: &Engine,
+        error: Option<Error>,
+    ) -> Checked {
         let stored = durable::snapshot(self.core.store(), &self.config.settings);
         let Some(stored) = stored.ok().filter(|stored| stored.version > 0) else {
             return Ok(());
@@ -30,8 +36,7 @@ impl Cluster {
             Some(error) => require!(
                 ENGINE_FOLLOWS,
                 false,
-                "{} should follow the store, but each sync fails: {error}",
-                letter(node)
+                "{name} should follow the store, but each sync fails: {error}"
             ),
             None => {}
         }
@@ -41,8 +46,7 @@ impl Cluster {
             ENGINE_FOLLOWS,
             engine.version() == stored.version
                 && keys.all(|key| owner(engine, key) == owner_in(&stored.routes, key)),
-            "syncs leave {} at {}, but the store has version {} {}",
-            letter(node),
+            "syncs leave {name} at {}, but the store has version {} {}",
             display::view(engine),
             stored.version,
             display::table(&stored.routes)

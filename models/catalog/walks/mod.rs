@@ -36,7 +36,10 @@ use crate::reading::Catalog;
 
 /// Returns the sampled model of the catalog.
 pub fn model() -> Sample<impl Observable<Reading = Catalog>> {
-    walks::model::<Execution>()
+    let mut sample = walks::model::<Execution>();
+    // The sequences search these calls too, so fewer walks suffice than for a user's property.
+    sample.walks.count = 160;
+    sample
 }
 
 /// Returns the sampled model to which users add properties.

@@ -4,7 +4,7 @@ use concord_catalog::delta::Delta;
 use concord_catalog::machine::StateLayout as _;
 use concord_catalog::{Call, SavePlan, SplitPlan, durable};
 
-use super::action::Fault;
+use super::action::{Event, Fault};
 use super::cluster::Cluster;
 use super::faulty_store::{FaultyStore, PendingFault};
 use super::generator::Generator;
@@ -14,16 +14,19 @@ use super::reference::store::mutations;
 
 impl Cluster {
     pub(super) fn check_plans(&mut self, random: &mut Generator) -> Checked {
-        let routes = self.drafted(random);
+        let calls = [Event::Save, Event::Split].map(|event| self.call(event, random));
+        let [Some(Call::Save { expected, routes }), Some(split)] = calls else {
+            unreachable!("both events are calls");
+        };
         let store = &*self.core.store_mut();
         let settings = &self.config.settings;
         let catalog = &self.catalog;
         let version = self.table.version;
         let now = catalog.store.last_ts;
 
-        let actual = coded(SavePlan::prepare(store, settings, version, routes.clone()));
+        let actual = coded(SavePlan::prepare(store, settings, expected, routes.clone()));
         let batch = catalog
-            .plan_save(version, routes)
+            .plan_save(expected, routes)
             .map(|plan| mutations(&plan.batch));
         compare!(
             CALLS_MATCH,
@@ -32,9 +35,16 @@ impl Cluster {
             "the batch of a save"
         );
 
-        if let Call::Split { route_id, key, .. } = random.split(&self.table) {
-            let actual = coded(SplitPlan::prepare(store, settings, version, route_id, &key));
-            let expected = catalog.plan_split(version, route_id, key);
+        if let Call::Split {
+            expected,
+            route_id,
+            key,
+        } = split
+        {
+            let actual = coded(SplitPlan::prepare(
+                store, settings, expected, route_id, &key,
+            ));
+            let expected = catalog.plan_split(expected, route_id, key);
             compare!(
                 CALLS_MATCH,
                 actual.map(|plan| plan.children().0.id),

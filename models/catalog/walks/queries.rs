@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use concord_catalog::delta::{Change, ChangeKind, Delta};
 use concord_catalog::durable::{self, Snapshot};
-use concord_catalog::index::{Index, RangeIndex};
+use concord_catalog::index::Index;
 use concord_catalog::machine::StateLayout as _;
 use concord_catalog::store::{KeyRange, Pair};
-use concord_catalog::{Engine, Error, Route, RouteTable, Store as _};
+use concord_catalog::{Engine, Error, Store as _};
 use concord_checker::cluster::letter;
 use concord_model_harness::world::require;
 
@@ -19,7 +19,7 @@ use super::properties::{
 };
 use super::reference::Outcome;
 use super::reference::catalog::{difference, find};
-use super::reference::engine::{HISTORY, PlainEngine};
+use super::reference::engine::{HISTORY, PlainEngine, STALE};
 use crate::display;
 use crate::oracle::{contains, is_disjoint, is_engine_disjoint, owner, owner_in};
 
@@ -230,9 +230,6 @@ impl Cluster {
     pub(super) fn query(&mut self, node: u8, random: &mut Generator) -> Checked {
         let (engine, plain) = self.engines(node);
         let keys = Vec::from_iter((0..6).map(|_| random.key(&self.table.routes)));
-        // A shared engine looks keys up in this index.
-        let routes = engine.routes();
-        let index = RangeIndex::new(routes.iter().map(|route| (&route.start, &route.end)));
         for key in &keys {
             let found = engine.lookup(key);
             compare!(
@@ -240,12 +237,6 @@ impl Cluster {
                 found,
                 owner(&plain.routes, key),
                 "the route of {key:?}"
-            );
-            compare!(
-                ENGINE_MATCHES,
-                index.owner(key, |at| &routes[at].end).map(|at| &routes[at]),
-                found,
-                "the indexed route of {key:?}"
             );
             if !self.config.has_hazards() && engine.version() > 0 {
                 let table = self.committed.get(engine.version() as usize);
@@ -269,7 +260,6 @@ impl Cluster {
                 display::range(key, end)
             );
         }
-        query_table(&self.table.routes, &keys)?;
         query_history(engine, plain, &keys, random)?;
         let oldest = engine.version().checked_sub(HISTORY as u64 - 1);
         let is_full = oldest.is_some_and(|oldest| engine.owner_at(oldest, b"").is_some());
@@ -305,9 +295,10 @@ impl Cluster {
         (engine.clone(), plain)
     }
 
-    /// Applies the draft to a copy of an engine, which no save has validated for it.
+    /// Gives a copy of an engine the draft, which no save has validated, in each way. Then counts an access.
     pub(super) fn offer(&self, node: u8, random: &mut Generator) -> Checked {
         let (mut engine, mut plain) = self.copies(node);
+        let issued = engine.next_timestamp();
         let routes = self.drafted(random);
         let version = random.near(&[plain.version.saturating_add(2)]);
         let compare_snapshots = |result, plain: &mut PlainEngine| -> Checked {
@@ -360,6 +351,41 @@ impl Cluster {
         if let Some(prepared) = prepared {
             compare_snapshots(engine.install(prepared), &mut plain)?;
         }
+        compare_engines(node, &engine, &plain)?;
+
+        let seen = random.near(&[plain.version]);
+        let table = Snapshot {
+            version: version.max(1),
+            routes,
+            read_ts: 0,
+        };
+        let reloaded = coded(engine.reload(seen, &table));
+        let current = engine.history_current().map(|table| table.routes.to_vec());
+        compare!(
+            ENGINE_MATCHES,
+            (reloaded.err().filter(|code| *code != STALE), current),
+            (
+                plain.reload(seen, &table).err(),
+                plain.history_at(plain.version).map(<[_]>::to_vec)
+            ),
+            "the error of a reload that has seen version {seen}, with the history's table after it,"
+        );
+        compare!(
+            ENGINE_MATCHES,
+            engine.next_timestamp(),
+            issued + 1,
+            "the next timestamp"
+        );
+        if plain.level == 1 {
+            let loads = [plain.threshold.saturating_sub(1), 0];
+            engine.set_loads(loads);
+            (plain.routes.iter_mut().zip(loads)).for_each(|(route, load)| route.load = load);
+        }
+        let key = random.key(&table.routes);
+        engine.record_access(&key);
+        if plain.count_access(&key) {
+            plain.split_if_hot(&key);
+        }
         compare_engines(node, &engine, &plain)
     }
 }
@@ -382,40 +408,6 @@ pub(super) fn compare_engines(node: u8, engine: &Engine, plain: &PlainEngine) ->
         display::view(engine)
     );
     Ok(())
-}
-
-/// Looks keys up in a plain table of the stored routes, and again after a split and after a merge.
-fn query_table(stored: &[Route], keys: &[Bytes]) -> Checked {
-    let table = RouteTable::new(stored.to_vec());
-    // Only lenient admission stores overlaps.
-    compare!(
-        ENGINE_MATCHES,
-        table.is_ok(),
-        is_disjoint(stored),
-        "the validity of the table {}",
-        display::table(stored)
-    );
-    let Ok(mut table) = table else {
-        return Ok(());
-    };
-    let compare_owners = |table: &RouteTable| -> Checked {
-        for key in keys {
-            compare!(
-                ENGINE_MATCHES,
-                table.lookup(key).map(|route| (route.group, route.state)),
-                owner_in(stored, key),
-                "the owner of {key:?} in {}",
-                display::table(&Vec::from_iter(table.routes().cloned()))
-            );
-        }
-        Ok(())
-    };
-    compare_owners(&table)?;
-    // Neither change gives a key another owner, whether it is accepted or not.
-    _ = table.split(&keys[0]);
-    compare_owners(&table)?;
-    _ = table.merge(&keys[1]);
-    compare_owners(&table)
 }
 
 fn query_history(
@@ -494,6 +486,13 @@ fn query_history(
 /// Searches an index of sorted keys for each of them, and for keys close to them.
 pub(super) fn search_index(keys: &[Bytes], random: &mut Generator) -> Checked {
     let index = Index::new(keys.iter().map(|key| &key[..]));
+    let size = (index.len(), index.is_empty());
+    compare!(
+        ENGINE_MATCHES,
+        size,
+        (keys.len(), keys.is_empty()),
+        "the size of an index"
+    );
     for member in keys {
         let near = random.key_near(member);
         for key in [member, &near, &random.key_near(&near)] {

@@ -6,7 +6,7 @@ use concord_model_harness::world::require;
 
 use super::cluster::Cluster;
 use super::properties::{Checked, STORE_MATCHES, compare};
-use super::reference::catalog::sort;
+use crate::oracle::sort;
 
 /// An earlier table, with the id that the summary gave it.
 #[derive(Clone)]

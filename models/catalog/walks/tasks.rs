@@ -3,11 +3,13 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use concord_catalog::durable::{self, Step, delta_floor};
+use concord_catalog::durable::{self, Bootstrapping, Step, delta_floor};
 use concord_catalog::machine::{Input, Node, Output, StateLayout as _};
-use concord_catalog::store::Mutation;
+use concord_catalog::store::{Memory, Mutation};
 use concord_catalog::task::Returned;
-use concord_catalog::{Call, Engine, Error, Route, SavePlan, Store as _, Task};
+use concord_catalog::{
+    Call, Engine, Error, Route, SavePlan, Settings, SplitPlan, Store as _, Task,
+};
 use concord_checker::cluster::letter;
 use concord_model_harness::story;
 use concord_model_harness::world::{Violation, require};
@@ -42,7 +44,11 @@ impl Cluster {
         self.nodes[usize::from(node)].tasks[usize::from(task)] = Some(Stage::Begin(call.clone()));
         self.last_call = Some(call.clone());
         self.feed(Input::Begin { node, task, call });
-        // The core must ignore a task number that is in use, and the start of a running node.
+        // The core must ignore a step of no task, a task number that is in use, and the start of a running node.
+        self.feed(Input::Advance {
+            node,
+            task: u8::MAX,
+        });
         self.feed(Input::Begin {
             node,
             task,
@@ -128,9 +134,9 @@ impl Cluster {
         {
             compare!(
                 STORE_MATCHES,
-                actual.mutations(),
-                mutations(&plan.batch),
-                "the batch of the save"
+                (actual.mutations(), actual.routes()),
+                (&mutations(&plan.batch)[..], &plan.table.routes[..]),
+                "the batch and the table of the save"
             );
         }
         self.nodes[usize::from(node)].tasks[usize::from(task)] = expected
@@ -247,12 +253,12 @@ impl Cluster {
         let last_ts = self.core_ts();
         let mut running = self.slot(node).take().expect("the node runs");
         let engine = Arc::make_mut(&mut Arc::make_mut(&mut running).engine);
-        let actual = Task::run(
-            call.clone(),
-            self.core.store_mut(),
-            engine,
-            &self.config.settings,
-        );
+        let (store, settings) = (self.core.store_mut(), &self.config.settings);
+        let actual = if node.is_multiple_of(2) {
+            Task::run(call.clone(), store, engine, settings)
+        } else {
+            run_without_task(call.clone(), store, engine, settings)
+        };
         *self.slot(node) = Some(running);
         if story::is_told() {
             self.tell_call(node, &call, &actual, last_ts);
@@ -291,7 +297,7 @@ impl Cluster {
         let is_synced = *self.engines(node).0 == before;
         self.nodes[usize::from(node)].is_synced = is_synced;
         if is_synced {
-            self.check_follows(node, error)?;
+            self.check_follows(&letter(node), &before, error)?;
         }
         Ok(())
     }
@@ -439,6 +445,36 @@ impl Cluster {
             _ => return,
         };
         self.witnessed.record(witness, true);
+    }
+}
+
+/// Runs a call as a program does that uses the plans and the store directly.
+fn run_without_task(
+    call: Call,
+    store: &mut Arc<Memory>,
+    engine: &mut Engine,
+    settings: &Settings,
+) -> Result<Returned, Error> {
+    match call {
+        Call::Save { expected, routes } => {
+            let mut plan = SavePlan::prepare(store, settings, expected, routes)?;
+            plan.pick_ts(store)?;
+            plan.apply(store, settings).map(Returned::Saved)
+        }
+        Call::Split {
+            expected,
+            route_id,
+            key,
+        } => {
+            let plan = SplitPlan::prepare(store, settings, expected, route_id, &key)?;
+            let split = plan.apply(Arc::make_mut(store), engine, settings)?;
+            Ok(Returned::Split(Box::new(split)))
+        }
+        Call::Bootstrap => {
+            let table = Bootstrapping::begin().finish(store, engine, settings);
+            table.map(Returned::Bootstrapped)
+        }
+        call => Task::run(call, store, engine, settings),
     }
 }
 

@@ -7,12 +7,11 @@ use concord_catalog::Route;
 use concord_catalog::delta::{Change, Delta};
 use concord_catalog::durable::{Changes, Snapshot, Split};
 
-use super::records::route_flaw;
 use super::store::{
     Content, DELTAS, FLOOR, NEXT_ID, PlainStore, ROUTES, Record, VERSION, numbered,
 };
 use super::{Code, Outcome, ensure, validate};
-use crate::oracle::{contains, is_disjoint};
+use crate::oracle::{contains, is_disjoint, route_flaw, sort};
 
 pub(crate) const MISMATCH: Code = "catalog_version_mismatch";
 pub(crate) const CONFLICT: Code = "distribution_catalog_conflict";
@@ -303,10 +302,4 @@ fn numbers(version: u64, next_id: u64) -> [Record; 2] {
 fn id_floor(routes: &[Route]) -> Outcome<u64> {
     let largest = routes.iter().map(|route| route.id).fold(0, u64::max);
     largest.checked_add(1).ok_or("catalog_route_id_overflow")
-}
-
-pub(crate) fn sort(routes: &mut [Route]) {
-    routes.sort_unstable_by(|a, b| {
-        (&a.start, a.end.is_none(), &a.end, a.id).cmp(&(&b.start, b.end.is_none(), &b.end, b.id))
-    });
 }

@@ -8,9 +8,8 @@ use concord_catalog::durable::Snapshot;
 use concord_catalog::engine::EngineRoute;
 use concord_catalog::{Route, RouteState};
 
-use super::records::route_flaw;
 use super::{Code, Outcome, ensure, validate};
-use crate::oracle::{contains, owner};
+use crate::oracle::{contains, owner, route_flaw};
 
 pub(crate) const STALE: Code = "engine_snapshot_version_stale";
 pub(crate) const HISTORY: usize = 32;
@@ -242,7 +241,7 @@ impl PlainEngine {
     }
 }
 
-fn validate_delta(delta: &Delta) -> Outcome {
+pub(crate) fn validate_delta(delta: &Delta) -> Outcome {
     ensure(
         delta.previous.checked_add(1) == Some(delta.version),
         "catalog_delta_version_gap",

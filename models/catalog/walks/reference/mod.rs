@@ -3,14 +3,15 @@
 
 pub(super) mod catalog;
 pub(super) mod engine;
-mod records;
+pub(super) mod records;
 pub(super) mod store;
 pub(super) mod task;
 
 use std::collections::BTreeSet;
 
 use concord_catalog::Route;
-use records::route_flaw;
+
+use crate::oracle::route_flaw;
 
 /// An error code of the specification (15.8).
 pub(super) type Code = &'static str;

@@ -3,10 +3,8 @@
 use concord_catalog::Route;
 use concord_catalog::delta::Delta;
 
-use super::Code;
-
 /// Encodes a route in the given codec version (spec 3.2, 13.1).
-pub(super) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
+pub(crate) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
     let mut fields: Vec<Vec<u8>> = vec![
         vec![codec],
         eight(route.id),
@@ -26,7 +24,7 @@ pub(super) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
 }
 
 /// Encodes a delta of level 2 (spec 13.2).
-pub(super) fn delta_record(delta: &Delta) -> Vec<u8> {
+pub(crate) fn delta_record(delta: &Delta) -> Vec<u8> {
     let mut fields: Vec<Vec<u8>> = vec![
         vec![1],
         eight(delta.previous),
@@ -44,20 +42,8 @@ pub(super) fn delta_record(delta: &Delta) -> Vec<u8> {
 }
 
 /// Encodes a number (spec 3.1).
-pub(super) fn number_record(number: u64) -> Vec<u8> {
+pub(crate) fn number_record(number: u64) -> Vec<u8> {
     [vec![1], eight(number)].concat()
-}
-
-/// Returns the error code of the first rule that a route breaks (spec 4).
-pub(super) fn route_flaw(route: &Route) -> Option<Code> {
-    let is_empty = route.end.as_ref().is_some_and(|end| *end <= route.start);
-    match (route.id, route.group, u8::from(route.state), is_empty) {
-        (0, ..) => Some("catalog_route_id_required"),
-        (_, 0, ..) => Some("catalog_group_id_required"),
-        (_, _, 4.., _) => Some("catalog_invalid_route_state"),
-        (_, _, _, true) => Some("catalog_invalid_route_range"),
-        _ => None,
-    }
 }
 
 fn eight(number: u64) -> Vec<u8> {

@@ -116,7 +116,7 @@ impl PlainStore {
     pub(crate) fn scan(&self, prefix: &'static [u8], ts: u64) -> Outcome<Vec<&Record>> {
         self.check_retained(ts)?;
         let later = self.versions.range(Bytes::from_static(prefix)..);
-        let within = later.take_while(|(key, _)| key.starts_with(prefix));
+        let within = later.take_while(|(key, _)| prefix.is_empty() || key.starts_with(prefix));
         Ok(within
             .filter_map(|(_, versions)| visible(versions, ts))
             .collect())

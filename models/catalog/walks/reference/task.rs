@@ -197,19 +197,7 @@ fn begin(call: Call, catalog: &PlainCatalog, engine: &mut PlainEngine) -> Outcom
             seen: engine.version,
             table: catalog.snapshot(catalog.store.last_ts)?,
         },
-        Call::Sync { .. } if catalog.level == 1 => match read_version(Purpose::Sync, catalog)? {
-            Stage::ReadRoutes { version, .. } if version <= engine.version => {
-                Stage::Done(Returned::Synced)
-            }
-            newer => newer,
-        },
-        Call::Sync { batch } => {
-            let limit = if batch > 0 { batch } else { DEFAULT_BATCH };
-            match catalog.changes_since(engine.version, limit)? {
-                Changes::Reset(table) => Stage::Install(Purpose::Sync, table),
-                Changes::Deltas(deltas) => remaining(deltas),
-            }
-        }
+        Call::Sync { batch } => follow(batch, catalog, engine)?,
         Call::Access { key } => {
             if engine.count_access(&key) {
                 Stage::SplitHotRoute(key)
@@ -217,6 +205,23 @@ fn begin(call: Call, catalog: &PlainCatalog, engine: &mut PlainEngine) -> Outcom
                 Stage::Done(Returned::Accessed)
             }
         }
+    })
+}
+
+/// Returns the stage that brings an engine to the catalog's version, unless it must reload the catalog.
+pub(crate) fn follow(batch: i64, catalog: &PlainCatalog, engine: &PlainEngine) -> Outcome<Stage> {
+    if catalog.level == 1 {
+        return Ok(match read_version(Purpose::Sync, catalog)? {
+            Stage::ReadRoutes { version, .. } if version <= engine.version => {
+                Stage::Done(Returned::Synced)
+            }
+            newer => newer,
+        });
+    }
+    let limit = if batch > 0 { batch } else { DEFAULT_BATCH };
+    Ok(match catalog.changes_since(engine.version, limit)? {
+        Changes::Reset(table) => Stage::Install(Purpose::Sync, table),
+        Changes::Deltas(deltas) => remaining(deltas),
     })
 }
 

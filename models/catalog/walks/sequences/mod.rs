@@ -4,16 +4,16 @@
 //! A state is its path, because the caches of the store and the engines are part of what is checked, and equal values
 //! can have different ones. Each step replays the path on a copy of the scene, and then audits that copy.
 
+mod decoding;
 mod op;
 mod run;
 mod scenes;
 mod watcher;
 
 use std::hash::{Hash, Hasher};
-use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use concord_catalog::{Admission, Level, Settings};
+use concord_catalog::{Level, Settings};
 use concord_checker::cluster::letter;
 use concord_checker::registry::Precompiled;
 use concord_model_harness::comparisons::Recorded;
@@ -25,7 +25,7 @@ use concord_search::model::{Checkable, MarkKind};
 use concord_search::readable;
 use op::{Op, Request};
 use run::Run;
-use scenes::{Audit, FIRST_LARGE, SCENES, Scene};
+use scenes::{Audit, SCENES, Scene};
 use serde_json::Value;
 
 use super::cluster::{Cluster, Config};
@@ -43,9 +43,9 @@ const NODES: u8 = 2;
 
 /// Returns the model of small tables, and that of the code that only large tables or long histories reach.
 pub fn models() -> [Precompiled<impl Checkable>; 2] {
-    let model = |name, scenes| {
+    let model = |name, is_large| {
         let start = Sequence {
-            scenes,
+            is_large,
             path: Vec::new(),
             base: None,
             passed: Arc::default(),
@@ -53,15 +53,15 @@ pub fn models() -> [Precompiled<impl Checkable>; 2] {
         sequences::model(name, start)
     };
     [
-        model("catalog/sequences", 0..FIRST_LARGE),
-        model("catalog/large_tables", FIRST_LARGE..SCENES.len() as u8),
+        model("catalog/sequences", false),
+        model("catalog/large_tables", true),
     ]
 }
 
 #[derive(Clone)]
 struct Sequence {
-    /// The indices of the scenes that the first step can set up.
-    scenes: Range<u8>,
+    /// Whether the first step sets up the large scenes, or the others.
+    is_large: bool,
     path: Vec<Op>,
     /// The cluster after the first step.
     base: Option<Arc<Cluster>>,
@@ -95,7 +95,7 @@ impl Sequence {
     /// Returns the scene, and the calls since its set-up.
     fn scene(&self) -> Option<(&'static Scene, &[Op])> {
         match self.path.split_first()? {
-            (Op::SetUp { scene, .. }, calls) => Some((*SCENES.get(usize::from(*scene))?, calls)),
+            (Op::SetUp { scene, .. }, calls) => Some((SCENES.get(usize::from(*scene))?, calls)),
             _ => None,
         }
     }
@@ -171,8 +171,8 @@ impl Sequence {
 fn set_up(scene: &Scene, level: Level) -> Result<Cluster, Violation> {
     let mut run = Run::new(Cluster::new(Config {
         audience: Audience::default(),
-        settings: Settings::strict(level),
-        admission: Admission::Strict,
+        settings: Settings::correct(level, scene.admission),
+        admission: scene.admission,
         nodes: NODES,
         tasks: 8,
         hazards: scene.hazards,
@@ -226,7 +226,7 @@ impl World for Sequence {
     ];
     const RESTRICTIONS: &'static [&'static str] = &[
         "the store is in memory, and each of its calls is atomic",
-        "two nodes start in one of several prepared situations, and then make up to five calls from lists chosen for it",
+        "two nodes start in one of several prepared situations, and then make up to seven calls from lists chosen for it",
         "the queries that check the result of each call use only a sample of the keys and timestamps",
     ];
 
@@ -321,8 +321,8 @@ impl Sequenced for Sequence {
 
     fn calls(&self, extra_calls: usize, actions: &mut Vec<Op>) {
         let Some((Scene { menus, .. }, calls)) = self.scene() else {
-            for scene in self.scenes.clone() {
-                for level in SCENES[usize::from(scene)].levels {
+            for (scene, it) in (0..).zip(SCENES) {
+                for level in it.levels.iter().filter(|_| it.is_large == self.is_large) {
                     let has_log = *level == Level::Two;
                     actions.push(Op::SetUp { scene, has_log });
                 }

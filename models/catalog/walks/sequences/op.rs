@@ -70,6 +70,35 @@ pub(super) enum Op {
     /// Accesses a key of the shared engine this many times.
     SharedAccess(Key, u8),
     SharedRegister(u8),
+    SharedRegisterRange(Key, Option<Key>),
+    /// Lets a further thread access a key of the shared engine this many times.
+    ThreadAccess(u8, Key, u8),
+    /// Lets the threads take turns to access two keys in each route of the shared engine.
+    SharedRound,
+    /// Lets a sync copy the shared engine, and take only this many steps.
+    PauseWatch(u8),
+    /// Syncs the shared engine without comparing its routes.
+    WatchVersion,
+    /// Takes a step of the walks with this seed.
+    Walk(Action, u8),
+    /// Gives the decoders damaged records of a route.
+    Decode(u8),
+    WriteUnknown,
+    /// Writes the records of a split of the first route, with an old timestamp or else with an old id.
+    ImitateSplit {
+        is_backdated: bool,
+    },
+    /// Raises a number of the store so far that this many are left above it.
+    Exhaust(Number, u8),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Number {
+    Version,
+    NextId,
+    Floor,
+    Timestamp,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -97,6 +126,16 @@ pub(super) enum Request {
     Bootstrap,
     Snapshot,
     Access(Key),
+    /// Saves the table with one field of a route changed, or with none.
+    Alter(u8, Option<Field>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Field {
+    Id,
+    Start,
+    End,
 }
 
 /// A key of the route at a position.
@@ -195,6 +234,15 @@ impl Request {
                 };
                 vec![Route { state, ..route }]
             }),
+            Request::Alter(at, field) => replace(at, &|mut route| {
+                match field {
+                    Some(Field::Id) => route.id = id,
+                    Some(Field::Start) => route.start = inside(&route),
+                    Some(Field::End) => route.end = Some(inside(&route)),
+                    None => {}
+                }
+                vec![route]
+            }),
             Request::Remove(at) => replace(at, &|_| Vec::new()),
             Request::Merge(at) => replace(at, &|route| {
                 let end = route_at(table, at.saturating_add(1)).end;
@@ -253,6 +301,13 @@ fn position(at: u8) -> String {
     }
 }
 
+fn keys(start: Key, end: Option<Key>) -> String {
+    match end {
+        Some(end) => format!("the keys from {start} to {end}"),
+        None => format!("the keys from {start} on"),
+    }
+}
+
 impl Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
@@ -270,6 +325,10 @@ impl Display for Request {
             Request::AnySplit(seed) => write!(f, "tries a split (case {seed})"),
             Request::Move(at) => write!(f, "moves {} to another group", position(at)),
             Request::Fence(at) => write!(f, "changes the state of {}", position(at)),
+            Request::Alter(_, None) => f.write_str("saves the table unchanged"),
+            Request::Alter(at, Some(field)) => {
+                write!(f, "changes the field `{field:?}` of {}", position(at))
+            }
             Request::Remove(at) => write!(f, "removes {}", position(at)),
             Request::Merge(at) => write!(f, "merges {} with the next", position(at)),
             Request::Divide(at) => write!(f, "divides {} between two groups", position(at)),
@@ -313,10 +372,7 @@ impl Display for Op {
             Op::Pause(_, request, steps) => write!(f, "{request}, but pauses after step {steps}"),
             Op::Finish => f.write_str("the paused calls end"),
             Op::Register(_, at) => write!(f, "registers a part of {}", position(at)),
-            Op::RegisterRange(_, start, Some(end)) => {
-                write!(f, "registers the keys from {start} to {end}")
-            }
-            Op::RegisterRange(_, start, None) => write!(f, "registers the keys from {start} on"),
+            Op::RegisterRange(_, start, end) => write!(f, "registers {}", keys(start, end)),
             Op::Fault(Fault::AmbiguousCommit, _) => Action::Fault(Fault::AmbiguousCommit).fmt(f),
             Op::Fault(fault, reads) => write!(f, "{} (after {reads} reads)", Action::Fault(fault)),
             Op::Fill => f.write_str("client writes many keys outside the catalog"),
@@ -339,6 +395,34 @@ impl Display for Op {
             Op::SharedAccess(key, times) => {
                 write!(f, "shared engine accesses {key}, {times} times")
             }
+            Op::SharedRegisterRange(start, end) => {
+                write!(f, "shared engine registers {}", keys(start, end))
+            }
+            Op::ThreadAccess(thread, key, times) => {
+                write!(
+                    f,
+                    "shared engine's thread {thread} accesses {key}, {times} times"
+                )
+            }
+            Op::SharedRound => f.write_str("shared engine's threads access each route"),
+            Op::PauseWatch(0) => {
+                f.write_str("shared engine is copied for a sync, which ends after all later calls")
+            }
+            Op::PauseWatch(steps) => {
+                write!(f, "shared engine syncs, but pauses after step {steps}")
+            }
+            Op::WatchVersion => f.write_str("shared engine syncs by its version alone"),
+            Op::Walk(action, seed) => write!(f, "{action} (case {seed})"),
+            Op::Decode(at) => write!(f, "client decodes damaged records of {}", position(at)),
+            Op::ImitateSplit { is_backdated } => {
+                let old = if is_backdated { "timestamp" } else { "id" };
+                write!(f, "store gets a foreign split with an old {old}")
+            }
+            Op::WriteUnknown => f.write_str("client writes a batch with an unknown mutation"),
+            Op::Exhaust(number, left) => write!(
+                f,
+                "store gets a foreign write that raises its `{number:?}` to {left} below the maximum"
+            ),
             Op::SharedRegister(at) => {
                 write!(f, "shared engine registers a part of {}", position(at))
             }

@@ -10,9 +10,10 @@ use concord_search::model::MarkKind;
 use super::super::cluster::{CLIENT, Cluster};
 use super::super::generator::Generator;
 use super::super::properties::{Checked, ENGINE_FOLLOWS};
-use super::super::queries::search_index;
-use super::op::{Op, Request, inner_range, route_at};
-use super::watcher::Watcher;
+use super::super::reference::store::{FLOOR, NEXT_ID, Record, VERSION};
+use super::decoding::check_decoders;
+use super::op::{Key, Number, Op, Request, inner_range, route_at};
+use super::watcher::{STRIPES, Watcher};
 use crate::steps::STORE;
 
 /// The lane of the [`Watcher`].
@@ -47,7 +48,7 @@ impl Run {
     }
 
     pub(super) fn take(&mut self, op: Op) -> Checked {
-        let cluster = &mut self.cluster;
+        let Run { cluster, watcher } = self;
         let generator = |seed: u8| Generator::new(seed.into(), []);
         match op {
             Op::SetUp { .. } => unreachable!("only the first step is a set-up"),
@@ -95,19 +96,55 @@ impl Run {
                 story::outcome(&"but no record is changed");
             }
             Op::Expire(at) => cluster.expire(&route_at(&cluster.table.routes, at))?,
-            Op::StartWatcher(threshold) => self.watcher = Some(Watcher::new(cluster, threshold)),
-            Op::Watch | Op::SharedAccess(..) | Op::SharedRegister(_) => {
-                let watcher = self.watcher.as_mut().expect("the scene starts it");
-                let routes = &cluster.table.routes;
-                story::event(MarkKind::Local, &SHARED);
-                match op {
-                    Op::SharedAccess(key, times) => watcher.access(&key.of(routes), times)?,
-                    Op::SharedRegister(at) => {
-                        let (start, end) = inner_range(routes, at);
-                        watcher.register(start, Some(end), LOCAL_GROUP);
-                    }
-                    _ => watcher.sync(cluster)?,
+            Op::StartWatcher(threshold) => *watcher = Some(Watcher::new(cluster, threshold)),
+            Op::Watch => _ = shared(watcher).sync(cluster, false)?,
+            Op::WatchVersion => _ = shared(watcher).sync(cluster, true)?,
+            Op::PauseWatch(steps) => shared(watcher).pause_sync(cluster, steps),
+            Op::SharedAccess(key, times) => return self.take(Op::ThreadAccess(0, key, times)),
+            Op::ThreadAccess(thread, key, times) => {
+                shared(watcher).access(thread, &key.of(&cluster.table.routes), times)?;
+            }
+            Op::SharedRound => {
+                let (watcher, routes) = (shared(watcher), &cluster.table.routes);
+                // The routes get different loads, so that a counter of the wrong route shows.
+                for at in 0..routes.len() as u8 {
+                    let thread = at % (STRIPES + 1);
+                    watcher.access(thread, &Key::Inside(at).of(routes), 1 + at % 5)?;
+                    watcher.access(STRIPES - thread, &Key::Later(at).of(routes), 1)?;
                 }
+            }
+            Op::SharedRegister(at) => {
+                let (start, end) = inner_range(&cluster.table.routes, at);
+                shared(watcher).register(start, Some(end), LOCAL_GROUP);
+            }
+            Op::SharedRegisterRange(start, end) => {
+                let key = |key: Key| key.of(&cluster.table.routes);
+                shared(watcher).register(key(start), end.map(key), LOCAL_GROUP);
+            }
+            Op::Walk(action, seed) => {
+                cluster.seed = seed.into();
+                cluster.step(action)?;
+            }
+            Op::Decode(at) => {
+                story::event(MarkKind::Local, &CLIENT);
+                let route = route_at(&cluster.table.routes, at);
+                check_decoders(&route, &cluster.config.settings)?;
+            }
+            Op::ImitateSplit { is_backdated } => {
+                let routes = &cluster.table.routes;
+                let (parent, key) = (route_at(routes, 0), Key::Inside(0).of(routes));
+                cluster.imitate_split(&parent, key, is_backdated)?;
+            }
+            Op::WriteUnknown => cluster.write_unknown()?,
+            Op::Exhaust(number, left) => {
+                let (value, next_ts) = (u64::MAX - u64::from(left), cluster.core_ts() + 1);
+                let (key, ts) = match number {
+                    Number::Version => (VERSION, next_ts),
+                    Number::NextId => (NEXT_ID, next_ts),
+                    Number::Floor => (FLOOR, next_ts),
+                    Number::Timestamp => (&b"k"[..], value),
+                };
+                cluster.put(Record::number(key.into(), value), ts)?;
             }
         }
         Ok(())
@@ -119,7 +156,8 @@ impl Run {
                 advance(&mut self.cluster, node, task, usize::MAX)?;
             }
         }
-        Ok(())
+        let mut watcher = self.watcher.iter_mut();
+        watcher.try_for_each(|watcher| watcher.finish_syncs(&mut self.cluster))
     }
 
     /// Ends the paused calls, and probes and queries the first engine.
@@ -140,9 +178,6 @@ impl Run {
             1 => cluster.check_plans(random)?,
             _ => cluster.offer(random.pick(&[0, 1]), random)?,
         }
-        let starts = cluster.table.routes.iter().map(|route| route.start.clone());
-        search_index(&Vec::from_iter(starts), random)?;
-
         for node in 0..cluster.config.nodes {
             cluster.check_recent_owners(node)?;
             // Queries take most of the time, so an engine gets them either before or after its syncs.
@@ -157,19 +192,29 @@ impl Run {
         }
         if let Some(watcher) = &mut self.watcher {
             watcher.check(random)?;
-            watcher.sync(cluster)?;
+            watcher.settle(cluster)?;
             watcher.check(random)?;
         }
         Ok(())
     }
 }
 
+/// Returns the shared engine, and reports that it takes a step.
+fn shared(watcher: &mut Option<Watcher>) -> &mut Watcher {
+    story::event(MarkKind::Local, &SHARED);
+    watcher.as_mut().expect("the scene starts it")
+}
+
 /// Takes up to this many steps of a request.
 fn run_request(cluster: &mut Cluster, node: u8, request: Request, steps: usize) -> Checked {
     let call = request.call(cluster);
     let version = cluster.table.version;
-    // Single steps are slower, but only they meet faults, and have the checks of bootstraps and accesses.
-    let is_plain = !matches!(call, Call::Bootstrap | Call::Access { .. });
+    // Single steps are slower, but only they meet faults, and have the checks of a first table and of accesses.
+    let is_plain = match call {
+        Call::Bootstrap => version > 0,
+        Call::Access { .. } => false,
+        _ => true,
+    };
     if is_plain && steps == usize::MAX && cluster.fault.is_none() {
         cluster.run(node, call)?;
     } else {

@@ -1,21 +1,20 @@
 //! The scripted starts of the sequences, each with the menus of its calls.
 
-use std::sync::LazyLock;
+use concord_catalog::{Admission, Level};
 
-use concord_catalog::Level;
-
-use super::super::action::{Edit, Fault};
+use super::super::action::{Action, Edit, Event, Fault};
 use super::super::cluster::Hazards;
 use super::op::Key::{Inside, Later, Start};
-use super::op::LAST;
 use super::op::Op::{self, Backup, Compact, Fill, Finish, Pause, Register, Repeat, Restore, Run};
 use super::op::Request::{
-    self, Access, Bootstrap, Divide, Fence, Merge, Move, Remove, Snapshot, Split, Sync,
+    self, Access, Alter, Bootstrap, Divide, Fence, Merge, Move, Remove, Snapshot, Split, Sync,
 };
+use super::op::{Field, Key, LAST, Number};
 
 pub(super) struct Scene {
     pub(super) text: &'static str,
     pub(super) levels: &'static [Level],
+    pub(super) admission: Admission,
     pub(super) hazards: Hazards,
     /// The scripts that lead to the scene. They run once, and each sequence copies their result.
     pub(super) set_up: &'static [&'static [Op]],
@@ -24,6 +23,8 @@ pub(super) struct Scene {
     /// The choices for each call of a sequence.
     pub(super) menus: &'static [fn() -> Vec<Op>],
     pub(super) audit: Audit,
+    /// Whether the scene belongs to `catalog/large_tables`.
+    pub(super) is_large: bool,
 }
 
 /// The checks after each call.
@@ -65,14 +66,19 @@ const LOST_VERSION: &[Op] = &[Backup, Run(A, Move(0)), Run(A, Sync(0))];
 /// Lets both engines learn the id of their table, so that their next splits go by the store's summary.
 const KNOWN_TABLES: &[Op] = &[Run(B, Split(LAST)), Run(A, Split(0))];
 
+/// Makes the writer that wins a race remove a route, which the store's summary cannot take for a split.
+const RIVAL_REMOVES: Op = Op::Walk(Action::Edit(Edit::Remove), 0);
+
 const SMALL: Scene = Scene {
     text: "three routes",
     levels: &[Level::One, Level::Two],
+    admission: Admission::Strict,
     hazards: Hazards::None,
     set_up: &[THREE_ROUTES],
     warm_up: &[],
     menus: &[edits, edits],
     audit: Audit::Cluster,
+    is_large: false,
 };
 
 const MOVING_KEYS: Scene = Scene {
@@ -89,16 +95,12 @@ const SUMMARIZED: Scene = Scene {
     set_up: &[THREE_ROUTES, &[Fill]],
     warm_up: KNOWN_TABLES,
     menus: &[edits, edits, installs],
+    is_large: true,
     ..SMALL
 };
 
-/// The index of the first scene of `catalog/large_tables`.
-pub(super) const FIRST_LARGE: u8 = SMALL_SCENES.len() as u8;
-
-pub(super) static SCENES: LazyLock<Vec<&Scene>> =
-    LazyLock::new(|| SMALL_SCENES.iter().chain(LARGE_SCENES).collect());
-
-const SMALL_SCENES: &[Scene] = &[
+/// A saved counterexample names its scene by its index, so a new scene comes last.
+pub(super) const SCENES: &[Scene] = &[
     SMALL,
     Scene {
         text: "three routes, for generated arguments",
@@ -159,7 +161,7 @@ const SMALL_SCENES: &[Scene] = &[
                 Run(A, Access(Start(LAST))),
             ],
         ],
-        menus: &[ranges, ranges],
+        menus: &[registrations, registrations],
         ..MOVING_KEYS
     },
     MOVING_KEYS,
@@ -245,9 +247,6 @@ const SMALL_SCENES: &[Scene] = &[
         menus: &[shared_accesses, shared_accesses, shared_accesses],
         ..SMALL
     },
-];
-
-const LARGE_SCENES: &[Scene] = &[
     SUMMARIZED,
     Scene {
         text: "a store with a summary, for generated arguments",
@@ -270,6 +269,7 @@ const LARGE_SCENES: &[Scene] = &[
         set_up: SUMMARIZED.set_up,
         warm_up: KNOWN_TABLES,
         menus: &[moves, moves, moves],
+        is_large: true,
         ..MOVING_KEYS
     },
     Scene {
@@ -338,6 +338,7 @@ const LARGE_SCENES: &[Scene] = &[
             &[Run(A, Bootstrap), Run(B, Sync(0)), Repeat(A, Move(0), 1023)],
         ],
         menus: &[|| vec![Run(A, Move(0))], || vec![Run(A, Split(LAST))]],
+        is_large: true,
         ..SMALL
     },
     Scene {
@@ -349,6 +350,7 @@ const LARGE_SCENES: &[Scene] = &[
             installs,
             installs,
         ],
+        is_large: true,
         ..SMALL
     },
     Scene {
@@ -356,6 +358,157 @@ const LARGE_SCENES: &[Scene] = &[
         levels: &[Level::One],
         warm_up: &[Op::StartWatcher(2)],
         menus: &[tables, || vec![Run(B, Split(9))]],
+        is_large: true,
+        ..SMALL
+    },
+    Scene {
+        text: "three routes, for malformed records and batches",
+        menus: &[|| {
+            vec![
+                Op::Decode(0),
+                Op::Decode(1),
+                Op::Decode(LAST),
+                Op::WriteUnknown,
+            ]
+        }],
+        ..SMALL
+    },
+    Scene {
+        text: "three routes, for the last versions, ids and timestamps",
+        hazards: Hazards::All,
+        menus: &[last_numbers, || {
+            vec![
+                Run(A, Move(0)),
+                Run(A, Split(0)),
+                Run(B, Divide(1)),
+                Op::Read,
+            ]
+        }],
+        ..SMALL
+    },
+    Scene {
+        text: "a backup, for a lost version that differs little from the one that replaces it",
+        hazards: Hazards::Restores,
+        set_up: &[THREE_ROUTES, &[Backup]],
+        menus: &[
+            small_changes,
+            || vec![Run(A, Sync(0))],
+            || vec![Repeat(A, Access(Inside(LAST)), 2), Run(B, Sync(0))],
+            restore,
+            small_changes,
+            || vec![Run(B, Move(0))],
+            || vec![Compact],
+        ],
+        ..SMALL
+    },
+    Scene {
+        text: "a store with a summary, for another writer that removes a route during a call",
+        set_up: &[THREE_ROUTES, &[Fill, Run(B, Move(0)), RIVAL_REMOVES]],
+        warm_up: &[],
+        menus: &[faults, each_call],
+        ..SUMMARIZED
+    },
+    Scene {
+        text: "a store with a summary, for faults in the later steps of a call",
+        set_up: &[THREE_ROUTES, &[Fill, Run(B, Move(0)), RIVAL_REMOVES]],
+        warm_up: &[],
+        menus: &[pauses, faults],
+        ..SUMMARIZED
+    },
+    Scene {
+        text: "a store with a summary, and a shared engine whose syncs overlap other calls",
+        hazards: Hazards::All,
+        set_up: &[THREE_ROUTES, &[Fill, Backup]],
+        warm_up: &[Run(A, Move(0)), Op::StartWatcher(2), Op::Watch],
+        menus: &[
+            || {
+                let access = Op::SharedAccess(Inside(1), 1);
+                vec![
+                    access,
+                    Repeat(B, Move(1), 2),
+                    Op::SharedRegister(0),
+                    Restore,
+                ]
+            },
+            || [0, 1, 2].map(Op::PauseWatch).into(),
+            shared,
+            shared,
+        ],
+        ..SUMMARIZED
+    },
+    Scene {
+        text: "a shared engine with loads, for registrations",
+        levels: &[Level::One],
+        warm_up: &[Op::StartWatcher(6), Op::Watch, Op::SharedRound],
+        menus: &[shared_ranges, || vec![Op::SharedRound], shared_ranges],
+        ..SMALL
+    },
+    Scene {
+        text: "a shared engine with only its default route, for many hot routes",
+        levels: &[Level::One],
+        warm_up: &[Op::StartWatcher(3)],
+        menus: &[
+            || Vec::from_iter([8, 9, 17].map(|routes| Run(A, Request::Table { routes, seed: 0 }))),
+            shared_rounds,
+            shared_rounds,
+            shared_rounds,
+        ],
+        is_large: true,
+        ..SMALL
+    },
+    Scene {
+        text: "a shared engine with the threshold 240, whose threads compare it only at intervals",
+        levels: &[Level::One],
+        warm_up: &[
+            Op::StartWatcher(240),
+            Op::Watch,
+            Op::ThreadAccess(1, Inside(1), 1),
+            Op::ThreadAccess(2, Inside(1), 1),
+            Op::SharedAccess(Inside(1), 230),
+        ],
+        menus: &[bursts, bursts, bursts],
+        ..SMALL
+    },
+    Scene {
+        text: "a shared engine, for syncs that see only its version",
+        hazards: Hazards::All,
+        warm_up: &[Op::StartWatcher(2), Op::Watch],
+        menus: &[
+            || vec![Op::Skip(1), Op::Skip(1030), Op::SharedRegister(0)],
+            || vec![Run(B, Move(0))],
+            || vec![Op::WatchVersion],
+        ],
+        is_large: true,
+        ..SMALL
+    },
+    Scene {
+        text: "three routes, for indexes of similar keys",
+        levels: &[Level::One],
+        menus: &[|| Vec::from_iter((0..200).map(|seed| Op::Walk(Action::Index, seed)))],
+        is_large: true,
+        ..SMALL
+    },
+    Scene {
+        text: "an engine that is three versions behind, for generated calls and compactions",
+        hazards: Hazards::Registrations,
+        set_up: &[THREE_ROUTES, &[Repeat(B, Move(0), 3)]],
+        menus: &[generated_steps, || {
+            vec![Op::Walk(Action::Compact, 0), Op::Read, Run(A, Split(0))]
+        }],
+        ..SMALL
+    },
+    Scene {
+        text: "three routes, for saves that may overlap routes and reuse ids",
+        admission: Admission::Permissive,
+        hazards: Hazards::All,
+        menus: &[|| saves(&[Edit::Overlap, Edit::Invalidate]), installs],
+        ..SMALL
+    },
+    Scene {
+        text: "a restore to an unwritten catalog, which leaves the only table with an engine",
+        hazards: Hazards::All,
+        set_up: &[&[Backup], THREE_ROUTES, &[Restore]],
+        menus: &[bootstraps, bootstraps],
         ..SMALL
     },
 ];
@@ -401,10 +554,22 @@ fn pauses() -> Vec<Op> {
 fn arguments() -> Vec<Op> {
     use Edit::{Change, Divide, Invalidate, Merge, Overlap, Remove, Resize};
     let mut ops = Vec::from_iter((0..24).map(|seed| Run(A, Request::AnySplit(seed))));
-    for edit in [Change, Divide, Merge, Resize, Remove, Overlap, Invalidate] {
-        ops.extend((0..24).map(|seed| Run(A, Request::Generated(edit, seed))));
-    }
+    ops.extend(saves(&[
+        Change, Divide, Merge, Resize, Remove, Overlap, Invalidate,
+    ]));
     ops
+}
+
+fn saves(edits: &[Edit]) -> Vec<Op> {
+    let of_edit = |edit| (0..24).map(move |seed| Run(A, Request::Generated(edit, seed)));
+    edits.iter().copied().flat_map(of_edit).collect()
+}
+
+fn generated_steps() -> Vec<Op> {
+    let calls = [Event::Sync, Event::Access, Event::Register].map(|event| Action::Node(A, event));
+    let actions = calls.into_iter().chain([Action::Compact]);
+    let of_action = |action| (0..16).map(move |seed| Op::Walk(action, seed));
+    actions.flat_map(of_action).collect()
 }
 
 fn bootstraps() -> Vec<Op> {
@@ -483,11 +648,52 @@ fn threads() -> Vec<Op> {
 }
 
 /// Ranges that begin and end both at boundaries and inside routes. Some span several routes, and some are empty.
-fn ranges() -> Vec<Op> {
+fn ranges(register: fn(Key, Option<Key>) -> Op) -> Vec<Op> {
     let starts = [Start(0), Inside(0), Start(1), Inside(LAST)];
     let ends = [Some(Start(1)), Some(Inside(1)), Some(Later(LAST)), None];
-    let from = |start| ends.map(|end| Op::RegisterRange(A, start, end));
+    let from = |start| ends.map(|end| register(start, end));
     starts.into_iter().flat_map(from).collect()
+}
+
+fn registrations() -> Vec<Op> {
+    ranges(|start, end| Op::RegisterRange(A, start, end))
+}
+
+fn shared_ranges() -> Vec<Op> {
+    ranges(Op::SharedRegisterRange)
+}
+
+fn shared_rounds() -> Vec<Op> {
+    let register = Op::SharedRegisterRange(Inside(1), Some(Inside(6)));
+    vec![Op::Watch, Op::SharedRound, register]
+}
+
+fn bursts() -> Vec<Op> {
+    let of_thread = |thread| [7, 28].map(|times| Op::ThreadAccess(thread, Inside(1), times));
+    (0..3).flat_map(of_thread).collect()
+}
+
+/// Each of these saves differs from the first in one respect.
+fn small_changes() -> Vec<Op> {
+    let changes = [
+        Alter(0, None),
+        Alter(1, Some(Field::Id)),
+        Alter(1, Some(Field::Start)),
+        Alter(1, Some(Field::End)),
+        Alter(LAST, Some(Field::End)),
+        Move(LAST),
+        Fence(1),
+        Remove(LAST),
+        Split(LAST),
+    ];
+    changes.map(|request| Run(B, request)).into()
+}
+
+fn last_numbers() -> Vec<Op> {
+    let numbers = [Number::Version, Number::NextId, Number::Timestamp];
+    let with_left = |left| numbers.map(|number| Op::Exhaust(number, left));
+    let floor = Op::Exhaust(Number::Floor, 0);
+    (0..=2).flat_map(with_left).chain([floor]).collect()
 }
 
 /// The first engine follows the moves by single deltas, by a snapshot, or after a restart.
@@ -516,6 +722,7 @@ fn foreign_writes() -> Vec<Op> {
         .map(Op::Damage)
         .chain((0..8).map(Op::Write))
         .chain([Op::Expire(0)])
+        .chain([false, true].map(|is_backdated| Op::ImitateSplit { is_backdated }))
         .collect()
 }
 
