@@ -59,7 +59,13 @@ impl Packet {
         change: Change,
     ) -> Result<Self, Violation> {
         let wire = sent.to_bytes();
-        for (index, chunk) in wire.chunks(FRAGMENT_BYTES).enumerate() {
+        // Most packets have only a report, and differ too little to repay the check.
+        let has_contents = change.messages != 0 || sent.has_piece();
+        for (index, chunk) in wire
+            .chunks(FRAGMENT_BYTES)
+            .enumerate()
+            .filter(|_| has_contents)
+        {
             let fragment = framed::Fragment {
                 bytes: wire.slice_ref(chunk),
                 is_last: (index + 1) * FRAGMENT_BYTES >= wire.len(),
