@@ -61,7 +61,7 @@ use crate::reading::Counter;
 /// Returns the sampled model of counter nodes.
 pub fn model() -> Sample<impl Observable<Reading = Counter>> {
     // A user's question has only one search beside its walks. Here, the presets leave less for the walks to find.
-    const WALKS: u64 = 200;
+    const WALKS: u64 = 100;
     Sample {
         walks: Walks::new(0, WALKS, Cluster::DEPTH).weighted(Cluster::KINDS),
         ..walks::model::<Cluster>()

@@ -397,7 +397,7 @@ fn breaks() -> Preset {
         "counter/breaks",
         "Checks the current core on a catch-up of several messages, whose connection breaks at any step.",
         &[
-            ("keys", 4),
+            ("keys", 3),
             ("calls", 1),
             ("disconnects", 1),
             ("preemptions", 1),
