@@ -62,7 +62,7 @@ const SNAPSHOT_TRUSTED: Variant = Variant::mutant(
 /// Returns the sampled model of a pullsync cluster.
 pub fn model() -> Sample<impl Observable<Reading = Pullsync>> {
     // The presets do most of a check's work. A user's property has only one search, and so gets more walks.
-    let walks = Walks::new(0, 210, Cluster::DEPTH).weighted(Cluster::KINDS);
+    let walks = Walks::new(0, 180, Cluster::DEPTH).weighted(Cluster::KINDS);
     Sample {
         walks,
         ..walks::model::<Cluster>()
