@@ -11,6 +11,7 @@ pub(crate) struct Function<'a> {
     pub(crate) owner: Option<&'a str>,
     /// Whether it is `pub`, or implements a trait.
     pub(crate) is_public: bool,
+    pub(crate) is_async: bool,
     pub(crate) block: &'a syn::Block,
 }
 
@@ -48,6 +49,7 @@ impl Walker<'_> {
             name: format!("{prefix}{}", signature.ident),
             owner,
             is_public: self.is_trait || matches!(visibility, Visibility::Public(_)),
+            is_async: signature.asyncness.is_some(),
             block,
         });
         let is_trait = std::mem::take(&mut self.is_trait);

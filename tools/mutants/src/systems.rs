@@ -75,7 +75,7 @@ const SUBJECTS: &[Subject] = &[
     Subject {
         name: "broadcast",
         crates: &["broadcast"],
-        plain_types: &["Inbox", "NextMessage", "Signal"],
+        plain_types: &["Inbox", "Signal"],
         plain_models: &["broadcast/inbox"],
     },
     Subject {

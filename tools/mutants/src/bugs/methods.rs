@@ -58,15 +58,18 @@ impl Methods {
                     .owner
                     .is_some_and(|owner| subject.plain_types.contains(&owner))
             {
-                probes.push((function.block.span().byte_range().start + 1, self.end()));
+                // The caller makes other calls while a future is pending, so its call must end at once.
+                let binding = if function.is_async { "_" } else { "_call" };
+                let probe = format!(
+                    "let {binding} = crate::mutant::Call::begin({});",
+                    self.end()
+                );
+                probes.push((function.block.span().byte_range().start + 1, probe));
                 self.names.push((subject.name, function.name));
             }
         });
-        for (at, number) in probes.into_iter().rev() {
-            source.insert_str(
-                at,
-                &format!("let _call = crate::mutant::Call::begin({number});"),
-            );
+        for (at, probe) in probes.iter().rev() {
+            source.insert_str(*at, probe);
         }
         Ok(source)
     }
