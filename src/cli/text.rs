@@ -192,7 +192,7 @@ pub(crate) fn explained(
             Line::Step { violates: None, .. } => (7, PLAIN),
             Line::Step { .. } | Line::Then(_) => (7, RED),
             Line::State(_) => (13, DIM),
-            Line::Scripted(_) => (7, DIM),
+            Line::Script | Line::Scripted(_) => (7, DIM),
             Line::Inner(_) => (9, PLAIN),
             _ => (8, PLAIN),
         };

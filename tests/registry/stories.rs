@@ -1,5 +1,9 @@
 //! The steps of one counterexample of each subject. `reports/faults.md` has those of all variants.
 
+use concord_search::counterexample::explanation::Explanation;
+use concord_search::counterexample::format::Counterexample;
+use concord_search::counterexample::text::{Line, States, tell};
+
 use crate::models;
 use crate::runs::{check, limits};
 
@@ -24,7 +28,7 @@ const SAMPLES: [(&str, &str, &str); 5] = [
     ),
 ];
 
-fn story((model, variant, property): (&str, &str, &str)) -> String {
+fn counterexample((model, variant, property): (&str, &str, &str)) -> (Counterexample, Explanation) {
     let subject = models()
         .find(|it| it.name() == model)
         .expect("it is registered");
@@ -34,16 +38,40 @@ fn story((model, variant, property): (&str, &str, &str)) -> String {
         .iter()
         .find(|it| it.property == property);
     let found = found.expect("the variant violates it");
-    let mut story = format!("{model}@{variant} violates {property}\n");
-    for (at, step) in found.steps.iter().enumerate() {
-        let cycle = if found.cycle_start == Some(at) {
-            "[for ever] "
-        } else {
-            ""
-        };
-        story += &format!("{:2}. {cycle}{}\n", at + 1, step.text);
-    }
-    story
+    let explanation = subject.explain(found).expect("its steps can be taken");
+    (found.clone(), explanation)
+}
+
+fn story(sample: (&str, &str, &str)) -> String {
+    let (model, variant, property) = sample;
+    let (found, explanation) = counterexample(sample);
+    let lines = tell(&found, Some(&explanation), States::None);
+    let lines = String::from_iter(lines.iter().map(|line| format!("{line}\n")));
+    format!("{model}@{variant} violates {property}\n{lines}")
+}
+
+#[test]
+fn full_states_open_the_script_and_every_exchange() {
+    let (found, explanation) = counterexample((
+        "pullsync/stores",
+        "snapshot_trusted",
+        "sealed_implies_present",
+    ));
+    let opened = |states| {
+        let lines = tell(&found, Some(&explanation), states);
+        lines
+            .iter()
+            .filter(|line| matches!(line, Line::Inner(_)))
+            .count()
+    };
+    let scripted: usize = explanation.script.iter().map(|step| step.inner.len()).sum();
+    let searched = Vec::from_iter(explanation.steps.iter().map(|step| step.inner.len()));
+    assert!(scripted > 0 && opened(States::Changes) > 0);
+    assert_eq!(Some(&opened(States::Changes)), searched.last());
+    assert_eq!(
+        opened(States::Full),
+        scripted + searched.iter().sum::<usize>()
+    );
 }
 
 #[test]

@@ -49,7 +49,9 @@ pub enum Line {
     Conclusion(String),
     /// A summary in place of several steps of a walk, in which periodic timers fire without visible output.
     Ticks(String),
-    /// A step of [`Explanation::script`].
+    /// The heading of [`Explanation::script`].
+    Script,
+    /// One of its steps.
     Scripted(String),
     /// A step within the preceding one.
     Inner(String),
@@ -73,6 +75,7 @@ impl Display for Line {
             Line::Then(text) => write!(f, "       {text}"),
             Line::Conclusion(text) => write!(f, "    {text}"),
             Line::Ticks(text) => write!(f, "    …  {text}"),
+            Line::Script => write!(f, "       before the search:"),
             Line::Scripted(text) => write!(f, "    ·  {text}"),
             Line::Inner(text) => write!(f, "       › {text}"),
         }
@@ -209,7 +212,7 @@ pub fn tell_path(
 
 /// Renders the steps that have led to the initial state.
 fn script(explanation: &Explanation, states: States) -> Vec<Line> {
-    let mut lines = Vec::new();
+    let mut lines = Vec::from_iter((!explanation.script.is_empty()).then_some(Line::Script));
     for (at, step) in explanation.script.iter().enumerate() {
         let is_final = explanation.steps.is_empty() && at + 1 == explanation.script.len();
         lines.push(Line::Scripted(readable::visible(&step.text)));
