@@ -204,9 +204,9 @@ fn setups_of_a_lockstep_model_can_be_lowered() {
         run.actions["start"]
     };
     assert_eq!([1, 3].map(starts), [1, 3]);
-    for setups in [0, 4] {
+    for setups in [0, 9] {
         let refusal = model("causal/buffer", &[]).set_bound("setups", setups);
-        let expected = format!("setups={setups}: it must be at least 1 and at most 3");
+        let expected = format!("setups={setups}: it must be at least 1 and at most 8");
         assert_eq!(refusal, Err(expected));
     }
 }
