@@ -36,10 +36,7 @@ use crate::reading::Catalog;
 
 /// Returns the sampled model of the catalog.
 pub fn model() -> Sample<impl Observable<Reading = Catalog>> {
-    let mut sample = walks::model::<Execution>();
-    // The sequences search these calls too, so fewer walks suffice than for a user's property.
-    sample.walks.count = 160;
-    sample
+    walks::model::<Execution>()
 }
 
 /// Returns the sampled model to which users add properties.
@@ -201,7 +198,8 @@ impl World for Execution {
 
 impl Walked for Execution {
     const NAME: &'static str = "catalog/walks";
-    const WALKS: u64 = 500;
+    const WALKS: u64 = 160;
+    const OBSERVED_WALKS: u64 = 500;
     const DEPTH: usize = 400;
     const SIZES: &'static [Size] = &[
         Size {

@@ -34,6 +34,7 @@ pub fn observed_walks() -> Sample<impl Observable<Reading = Causal>> {
 impl Walked for Cluster {
     const NAME: &'static str = "causal/walks";
     const WALKS: u64 = 150;
+    const OBSERVED_WALKS: u64 = 380;
     const DEPTH: usize = 250;
     const SIZES: &'static [Size] = &[
         Size {

@@ -30,7 +30,6 @@ mod view;
 use std::hash::{Hash, Hasher};
 
 use action::{Action, LinkStep, NodeStep, Route};
-use concord_checker::engine::Walks;
 use concord_checker::registry::Variant;
 use concord_counter::transfer::{Message, Reply};
 use concord_model_harness::shared::Shared;
@@ -60,12 +59,7 @@ use crate::reading::Counter;
 
 /// Returns the sampled model of counter nodes.
 pub fn model() -> Sample<impl Observable<Reading = Counter>> {
-    // A user's question has only one search beside its walks. Here, the presets leave less for the walks to find.
-    const WALKS: u64 = 100;
-    Sample {
-        walks: Walks::new(0, WALKS, Cluster::DEPTH).weighted(Cluster::KINDS),
-        ..walks::model::<Cluster>()
-    }
+    walks::model::<Cluster>()
 }
 
 /// Returns the sampled model to which users add properties.
@@ -285,7 +279,8 @@ impl World for Cluster {
 
 impl Walked for Cluster {
     const NAME: &'static str = "counter/walks";
-    const WALKS: u64 = 600;
+    const WALKS: u64 = 100;
+    const OBSERVED_WALKS: u64 = 600;
     const DEPTH: usize = 400;
     const SIZES: &'static [Size] = &[
         Size {

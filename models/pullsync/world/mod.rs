@@ -31,7 +31,6 @@ mod wording;
 
 use action::{Action, Call, Fault, Focus, Publication, Restart};
 use concord_checker::cluster::letter;
-use concord_checker::engine::Walks;
 use concord_checker::registry::Variant;
 use concord_model_harness::shared::Shared;
 use concord_model_harness::view::{Events, Observable, Reader};
@@ -61,12 +60,7 @@ const SNAPSHOT_TRUSTED: Variant = Variant::mutant(
 
 /// Returns the sampled model of a pullsync cluster.
 pub fn model() -> Sample<impl Observable<Reading = Pullsync>> {
-    // The presets do most of a check's work. A user's property has only one search, and so gets more walks.
-    let walks = Walks::new(0, 180, Cluster::DEPTH).weighted(Cluster::KINDS);
-    Sample {
-        walks,
-        ..walks::model::<Cluster>()
-    }
+    walks::model::<Cluster>()
 }
 
 /// Returns the sampled model to which users add properties.
@@ -393,7 +387,8 @@ impl World for Cluster {
 
 impl Walked for Cluster {
     const NAME: &'static str = "pullsync/walks";
-    const WALKS: u64 = 650;
+    const WALKS: u64 = 180;
+    const OBSERVED_WALKS: u64 = 650;
     const DEPTH: usize = 300;
     const SIZES: &'static [Size] = &[
         Size {

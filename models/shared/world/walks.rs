@@ -19,6 +19,8 @@ pub trait Walked: World {
     const NAME: &'static str;
     /// The number of walks of a check.
     const WALKS: u64;
+    /// That number for a user's question, which has only one search beside its walks.
+    const OBSERVED_WALKS: u64 = Self::WALKS;
     /// The maximum number of random steps of a walk.
     const DEPTH: usize;
     const SIZES: &'static [Size];
@@ -96,7 +98,7 @@ pub fn observed<W: Walked>() -> Sample<impl Observable<Reading = W::Reading>> {
     };
     Sample {
         model: Precompiled::new(W::NAME, check, Vec::new()),
-        walks: Walks::new(0, W::WALKS, W::DEPTH).weighted(W::observed_kinds()),
+        walks: Walks::new(0, W::OBSERVED_WALKS, W::DEPTH).weighted(W::observed_kinds()),
     }
 }
 
