@@ -1,5 +1,6 @@
 //! The steps that lead to the state in which a preset's search begins. Counterexamples show them, folded.
 
+use concord_search::invalid::refuse;
 use concord_search::model::Scripted;
 
 use super::Setup;
@@ -7,7 +8,7 @@ use super::model::State;
 use super::preset::{MAX_STEPS, Searched, default_step};
 use crate::story::Told;
 
-/// The length from which a run of similar steps is folded into one line.
+/// The length from which a run of steps is folded into one line.
 const MIN_FOLDED: usize = 3;
 
 /// The steps that precede a search. After a violation, they do nothing.
@@ -20,8 +21,8 @@ pub struct Script<'a, W> {
 
 /// A step of a script.
 pub(super) struct Taken {
-    /// The kind of a call or a fault. The protocol's steps have none, so that they are folded together.
-    disturbance: Option<&'static str>,
+    /// The action of a call or a fault. The protocol's steps have none, so that they are folded together.
+    disturbance: Option<String>,
     step: Scripted,
 }
 
@@ -47,12 +48,13 @@ impl<'a, W: Searched> Script<'a, W> {
         let Some(log) = self.log.as_mut().filter(|_| !W::is_choice(&action)) else {
             return self.state.step(self.setup, action);
         };
-        let kind = W::kind(&action);
+        let is_protocol = W::PROTOCOL.contains(&W::kind(&action));
+        let disturbance = (!is_protocol).then(|| format!("{action:?}"));
         let text = self.state.world.describe(&action);
         let text = text.unwrap_or_else(|| action.to_string());
         let told = Told::of(|| self.state.step(self.setup, action));
         log.push(Taken {
-            disturbance: (!W::PROTOCOL.contains(&kind)).then_some(kind),
+            disturbance,
             step: Scripted {
                 text: told.text(text),
                 inner: told.inner,
@@ -60,15 +62,14 @@ impl<'a, W: Searched> Script<'a, W> {
         });
     }
 
-    /// Takes an action that the state may not allow.
-    ///
-    /// # Panics
-    /// If it is not enabled, because the search would start from another state than its restriction says.
+    /// Takes an action that the state may not allow. If it is not enabled, this refuses the check, because the search
+    /// would start from another state than its restriction says.
     pub fn take_checked(&mut self, action: W::Action, is_enabled: bool) {
-        assert!(
-            is_enabled || self.state.has_ended(),
-            "the script that precedes the search cannot take the step: {action}"
-        );
+        if !is_enabled && !self.state.has_ended() {
+            refuse(format_args!(
+                "under these bounds, the script that precedes the search cannot take the step: {action}"
+            ));
+        }
         self.take(action);
     }
 
@@ -84,7 +85,7 @@ impl<'a, W: Searched> Script<'a, W> {
     }
 }
 
-/// Folds each long run of the protocol's steps, and each long run of one kind of call or fault, into one step.
+/// Folds each long run of the protocol's steps, and each long run of one call or fault, into one step.
 pub(super) fn folded(taken: &[Taken]) -> Vec<Scripted> {
     let mut steps = Vec::new();
     for run in taken.chunk_by(|one, next| one.disturbance == next.disturbance) {
@@ -94,7 +95,7 @@ pub(super) fn folded(taken: &[Taken]) -> Vec<Scripted> {
         }
         let text = match run[0].disturbance {
             Some(_) => format!(
-                "{}, and {} similar steps follow",
+                "{}, and this is repeated {} times",
                 run[0].step.text,
                 run.len() - 1
             ),
