@@ -153,7 +153,8 @@ pub(super) fn check_rare_inputs() -> Result<(), Violation> {
     RESULT.clone()
 }
 
-/// Checks that a member continues from the group's initial clock, whose messages no peer needs.
+/// Checks that a member continues from the group's initial clock, whose messages no peer needs. Its numbers take
+/// several bytes on the wire.
 fn check_initial_clock(settings: &Settings) -> Result<(), Violation> {
     let starting_at = |entries: &[u64]| Settings {
         initial: Clock::from_entries(entries.iter().copied()),
@@ -164,16 +165,29 @@ fn check_initial_clock(settings: &Settings) -> Result<(), Violation> {
         Store::initial(&starting_at(&[1])).is_err(),
         "the initial clock of a smaller group is accepted"
     );
-    let settings = Arc::new(starting_at(&[2, 0, 300]));
-    let store = Store::initial(&settings).map_err(rejected)?;
-    let mut replica = Replica::new(Arc::clone(&settings), store, 1);
-    let result = replica.submit(&FramedRequest::Send(Box::default()));
-    let clock = result.ok().map(|(submitted, _)| submitted.clock);
+    let settings = Arc::new(starting_at(&[200, 0, 70_000]));
+    let mut reader = Store::initial(&settings).map_err(rejected)?;
+    let mut replica = Replica::new(Arc::clone(&settings), reader.clone(), 1);
+    let (submitted, commit) = (replica.submit(&FramedRequest::Send(Box::default())))
+        .map_err(|error| Violation::new(&STAMP_UNIQUE, error))?;
+    let expected = Clock::from_entries([201, 0, 70_000]);
     let acked = replica.store().acked(&settings, Node(1));
     require!(
         CLOCK_IS_DELIVERED,
-        clock == Some(Clock::from_entries([3, 0, 300])) && acked == 2,
-        "the first message after the clock [2, 0, 300] has {clock:?}, and a peer is credited with {acked}"
+        submitted.clock == expected && acked == 200,
+        "the first message after the clock [200, 0, 70000] has {:?}, and a peer is credited with {acked}",
+        submitted.clock
+    );
+    for record in commit.update.messages() {
+        Update::from_bytes(&delimited(3, record).into())
+            .and_then(|update| reader.apply(&settings, &update))
+            .map_err(rejected)?;
+    }
+    require!(
+        CLOCK_IS_DELIVERED,
+        *reader.clock() == expected,
+        "a message with the clock {expected:?} leads to {:?} once it is decoded",
+        reader.clock()
     );
     Ok(())
 }

@@ -364,14 +364,26 @@ impl Node {
         self.receive(STRANGER, &mut message(key, total)).map(drop)
     }
 
-    /// Lists the counters in pages, as a client's scan does.
+    /// Lists the counters in pages, as a client's scan does, also while other clients fill the cache.
     pub(super) fn try_scan(&self) -> Outcome {
+        self.scan(self.deployment.scale, 0)?;
+        self.scan(1, 2 * self.deployment.keys)
+    }
+
+    /// Lists the counters, while this many new ones are counted after the first page. These need not be listed.
+    fn scan(&self, page_len: usize, new_counters: usize) -> Outcome {
+        const NEW: &str = "during the scan ";
+        let mut new_paths = (0..new_counters).map(|number| format!("{NEW}{number}"));
         let mut copy = self.spare_copy();
         let mut listed = BTreeSet::new();
         let mut cursor = Cursor::Start;
         copy.repeat("a scan", |copy| {
-            let page = copy.list(&cursor, self.deployment.scale)?;
-            listed.extend(page.paths);
+            let page = copy.list(&cursor, page_len)?;
+            listed.extend(page.paths.into_iter().filter(|path| !path.starts_with(NEW)));
+            let process: &mut Process<Store> = copy;
+            for path in &mut new_paths {
+                Process::count(&mut *process, Direction::Incr, &path, 1)?;
+            }
             Ok(page.next.map(|next| cursor = next).is_none())
         })?;
         ensure!(

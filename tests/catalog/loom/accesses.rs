@@ -46,6 +46,20 @@ fn separate_stripes_lose_no_accesses() {
     }
 }
 
+#[test]
+fn clone_of_an_accessor_loses_no_accesses() {
+    explore("catalog: cloned accessor", 2, Some(3), || {
+        let engine = engine(0, 2);
+        install(&engine, 1, None).expect("it is the first");
+        let mut mine = engine.accessor();
+        let mut its = mine.clone();
+        let other = thread::spawn(move || _ = its.record(b"b"));
+        mine.record(b"b");
+        joined(other);
+        assert_eq!(loads(&engine), [2], "a count was lost");
+    });
+}
+
 /// An accessor may exit before the other starts, which then reuses its stripe. Both orders must occur.
 #[test]
 fn reused_stripe_keeps_its_counts() {

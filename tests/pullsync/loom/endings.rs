@@ -78,6 +78,26 @@ fn a_dropped_writer_ends_its_handler() {
     });
 }
 
+/// The peer has its answer, but stalls instead of closing its half.
+#[test]
+fn shutdown_stops_the_reader_of_a_finished_stream() {
+    explore("pullsync: close after the last item", 2, Some(2), || {
+        let shell = server(1, 1);
+        let (mut reader, mut writer) = accepted(&shell, PEER, 0);
+        open(&mut reader, RUID, range(1, 1)).expect("nobody stops it");
+        assert!(matches!(finish(writer.action()).0, Some(Action::Send(_))));
+        give(&mut reader, want()).expect("nobody stops it");
+        assert_eq!(actions(&mut writer).last(), Some(&Action::Finish));
+        let reading = routine(&shell, move |_| finish(reader.stopped()));
+        let mut ended = shell.ended();
+        let poll = Pin::new(&mut ended).poll(&mut Context::from_waker(Waker::noop()));
+        assert!(poll.is_pending(), "the writer still runs");
+        joined(reading);
+        drop(writer);
+        finish(ended);
+    });
+}
+
 #[test]
 fn shutdown_waits_for_a_member_and_then_refuses_every_call() {
     explore("pullsync: close, leave", 9, Some(2), || {
