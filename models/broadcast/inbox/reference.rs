@@ -123,7 +123,8 @@ impl Reference {
 
     /// Receives the next `count` messages. Returns the last receipt, and the displaced messages.
     fn receive(&mut self, setup: &Setup, count: u32) -> (Option<Receipt>, Vec<u32>) {
-        let (mut receipt, mut displaced) = (None, Vec::new());
+        let mut receipt = None;
+        let mut displaced = Vec::new();
         for _ in 0..count {
             self.counts.received += 1;
             if self.is_cancelled {

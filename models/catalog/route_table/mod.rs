@@ -98,13 +98,17 @@ fn shrink_and_grow(order: Order) -> Comparison {
                 Order::Scattered => step * STRIDE % count,
             };
             let key = keys[at];
-            tables.change(match is_growing {
-                true if tables.list.owner(key).is_some() => Change::Split(key),
-                true => Change::Insert((Included(key), Excluded(keys[at + 1])), 1),
+            tables.change(if is_growing && tables.list.owner(key).is_some() {
+                Change::Split(key)
+            } else if is_growing {
+                Change::Insert((Included(key), Excluded(keys[at + 1])), 1)
+            } else if at % 16 == 1 {
                 // The routes that remain keep their leaves from shrinking evenly.
-                false if at % 16 == 1 => continue,
-                false if at % 400 < 200 => Change::Remove(key),
-                false => Change::Merge(key),
+                continue;
+            } else if at % 400 < 200 {
+                Change::Remove(key)
+            } else {
+                Change::Merge(key)
             })?;
             tables.compare_keys(&keys[at.saturating_sub(1)..=at + 1])?;
         }
@@ -221,7 +225,8 @@ impl Pair for Caller {
             let routes = self.tables.table.routes().cloned().collect();
             self.tables.table = RouteTable::new(routes).expect("the routes of a table are valid");
         }
-        let (keys, tables) = (self.keys, &mut self.tables);
+        let keys = self.keys;
+        let tables = &mut self.tables;
         match action {
             Action::Insert { start, end } => {
                 let end = match end {

@@ -55,9 +55,12 @@ impl Tables {
         if let Change::Insert(..) | Change::Split(_) | Change::Merge(_) = change {
             let mut largest = self.list.largest_id;
             for Route { id, .. } in &routes {
-                let id_text = |is_new: &bool| match is_new {
-                    true => format!("an id above #{largest}, the largest so far"),
-                    false => format!("#{id}"),
+                let id_text = |is_new: &bool| {
+                    if *is_new {
+                        format!("an id above #{largest}, the largest so far")
+                    } else {
+                        format!("#{id}")
+                    }
                 };
                 compare!("the id of the new route", *id > largest, true, id_text);
                 largest = *id;
@@ -183,7 +186,8 @@ fn compare_creation(routes: &[Route]) -> Comparison {
     };
     let is_right = match &created {
         Ok(table) => {
-            let (table, list) = (table.clone(), List::new(routes.iter()));
+            let table = table.clone();
+            let list = List::new(routes.iter());
             Tables { table, list }.compare_routes()?;
             are_valid && routes.iter().all(is_alone)
         }

@@ -253,7 +253,8 @@ impl Cluster {
         let last_ts = self.core_ts();
         let mut running = self.slot(node).take().expect("the node runs");
         let engine = Arc::make_mut(&mut Arc::make_mut(&mut running).engine);
-        let (store, settings) = (self.core.store_mut(), &self.config.settings);
+        let store = self.core.store_mut();
+        let settings = &self.config.settings;
         let actual = if node.is_multiple_of(2) {
             Task::run(call.clone(), store, engine, settings)
         } else {

@@ -11,7 +11,7 @@ use super::replica::{Message, Replica, Totals, check_delta};
 
 pub(super) struct Setup {
     pub(super) name: &'static str,
-    /// What has happened before the search, as a counterexample tells it.
+    /// The clause that describes [`Setup::prepare`] in the first step of a counterexample.
     pub(super) story: &'static str,
     /// Changes `a` and `b`, which both have one count of `a`.
     pub(super) prepare: fn(&mut Replica, &mut Replica) -> Comparison,

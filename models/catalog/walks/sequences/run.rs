@@ -105,7 +105,8 @@ impl Run {
                 shared(watcher).access(thread, &key.of(&cluster.table.routes), times)?;
             }
             Op::SharedRound => {
-                let (watcher, routes) = (shared(watcher), &cluster.table.routes);
+                let watcher = shared(watcher);
+                let routes = &cluster.table.routes;
                 // The routes get different loads, so that a counter of the wrong route shows.
                 for at in 0..routes.len() as u8 {
                     let thread = at % (STRIPES + 1);
@@ -132,12 +133,14 @@ impl Run {
             }
             Op::ImitateSplit { is_backdated } => {
                 let routes = &cluster.table.routes;
-                let (parent, key) = (route_at(routes, 0), Key::Inside(0).of(routes));
+                let parent = route_at(routes, 0);
+                let key = Key::Inside(0).of(routes);
                 cluster.imitate_split(&parent, key, is_backdated)?;
             }
             Op::WriteUnknown => cluster.write_unknown()?,
             Op::Exhaust(number, left) => {
-                let (value, next_ts) = (u64::MAX - u64::from(left), cluster.core_ts() + 1);
+                let value = u64::MAX - u64::from(left);
+                let next_ts = cluster.core_ts() + 1;
                 let (key, ts) = match number {
                     Number::Version => (VERSION, next_ts),
                     Number::NextId => (NEXT_ID, next_ts),

@@ -146,7 +146,8 @@ impl Watcher {
     }
 
     fn advance(&mut self, sync: &mut RunningSync, cluster: &mut Cluster) {
-        let (store, settings) = (cluster.core.store(), &cluster.config.settings);
+        let store = cluster.core.store();
+        let settings = &cluster.config.settings;
         if let Step::Next(next) = sync.actual.clone() {
             sync.actual = next.advance(store, &mut sync.view, settings);
         }
@@ -164,7 +165,8 @@ impl Watcher {
         cluster: &mut Cluster,
     ) -> Result<Option<Error>, Violation> {
         self.advance(&mut sync, cluster);
-        let (store, settings) = (cluster.core.store(), &cluster.config.settings);
+        let store = cluster.core.store();
+        let settings = &cluster.config.settings;
         let actual = match sync.actual {
             Step::Next(next) => next.finish(store, &mut sync.view, settings),
             Step::Done(result) => result,
@@ -222,7 +224,8 @@ impl Watcher {
 
     /// Compares the table, and the answers for the keys at and near each boundary.
     pub(super) fn check(&mut self, random: &mut Generator) -> Checked {
-        let (engine, plain) = (&self.engine, &self.plain);
+        let engine = &self.engine;
+        let plain = &self.plain;
         let threshold = NonZeroU64::new(plain.threshold).filter(|_| plain.level == 1);
         compare!(
             ENGINE_MATCHES,
