@@ -83,14 +83,14 @@ impl Pair for Calls {
         "each setup offers only some of the calls",
     ];
 
-    fn new(name: &str, keeps_futures: bool) -> Self {
+    fn new(name: &str, keeps_futures: bool) -> Result<Self, String> {
         let setup = setups::index(name);
-        Self {
+        Ok(Self {
             setup,
             past: Vec::new(),
             reference: Reference::after_script(&SETUPS[setup]),
             keeps_futures,
-        }
+        })
     }
 
     fn actions(&self) -> Vec<Action> {

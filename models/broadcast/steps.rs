@@ -349,7 +349,7 @@ impl Pair for Steps {
     ];
     const STEPS: u8 = 12;
 
-    fn new(setup: &str, hides_losses: bool) -> Self {
+    fn new(setup: &str, hides_losses: bool) -> Result<Self, String> {
         let mut pair = Self {
             core: State::with_capacity(NonZeroU64::MIN),
             reference: Reference::default(),
@@ -361,7 +361,7 @@ impl Pair for Steps {
                 pair.apply(THREADS, Action::Advance(None));
             }
         }
-        pair
+        Ok(pair)
     }
 
     fn actions(&self) -> Vec<Self::Action> {

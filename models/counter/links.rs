@@ -277,16 +277,16 @@ impl Pair for Link {
     const RESTRICTIONS: &[&str] =
         &["all entries have one size, and the limits of a window are smaller than on a node"];
 
-    fn new(setup: &str, (): ()) -> Self {
+    fn new(setup: &str, (): ()) -> Result<Self, String> {
         if setup == Self::SETUPS[0] {
-            return Self::Sender(Sender::new());
+            return Ok(Self::Sender(Sender::new()));
         }
-        Self::Receiver(Receiver {
+        Ok(Self::Receiver(Receiver {
             lag: Lag::new(Duration::from_secs(HEARTBEAT)),
             seconds: 0,
             is_next_wait_excused: true,
             has_had_depth: false,
-        })
+        }))
     }
 
     fn actions(&self) -> Vec<Action> {

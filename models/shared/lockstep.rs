@@ -47,7 +47,8 @@ pub trait Pair: Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static {
     /// The simplifications of the environment, which are printed with the verdict.
     const RESTRICTIONS: &'static [&'static str] = &[];
 
-    fn new(setup: &str, strategies: Self::Strategies) -> Self;
+    /// Builds one of [`Pair::SETUPS`], and fails at the first difference from the reference, as a step does.
+    fn new(setup: &str, strategies: Self::Strategies) -> Result<Self, String>;
 
     fn actions(&self) -> Vec<Self::Action>;
 
@@ -145,6 +146,23 @@ enum Action<A> {
     Step(A),
 }
 
+impl<P: Pair> Lockstep<P> {
+    fn take(&self, pair: &mut Option<P>, action: Action<P::Action>) -> Comparison {
+        match action {
+            Action::Start(setup) => {
+                let pair = pair.insert(story::untold(|| P::new(&setup, self.strategies))?);
+                if story::is_told() {
+                    for (lane, _) in pair.views() {
+                        story::event(MarkKind::Start, &lane);
+                    }
+                }
+                Ok(())
+            }
+            Action::Step(action) => pair.as_mut().map_or(Ok(()), |pair| pair.step(action)),
+        }
+    }
+}
+
 impl<P: Pair> Model for Lockstep<P> {
     type State = Run<P>;
     type Action = Action<P::Action>;
@@ -160,9 +178,9 @@ impl<P: Pair> Model for Lockstep<P> {
 
     fn actions(&self, run: &Run<P>, actions: &mut Vec<Self::Action>) {
         match &run.pair {
-            _ if run.agreement == Agreement::Lost => {}
+            _ if run.agreement == Agreement::Lost || run.mismatch.is_some() => {}
             None => actions.extend(self.setups.iter().map(|&setup| Action::Start(setup.into()))),
-            Some(pair) if run.steps < self.steps && run.mismatch.is_none() => {
+            Some(pair) if run.steps < self.steps => {
                 actions.extend(pair.actions().into_iter().map(Action::Step));
             }
             Some(_) => {}
@@ -171,27 +189,12 @@ impl<P: Pair> Model for Lockstep<P> {
 
     fn next_state(&self, last: &Run<P>, action: Self::Action) -> Option<Run<P>> {
         let mut run = last.clone();
-        match action {
-            Action::Start(setup) => {
-                let pair = run
-                    .pair
-                    .insert(story::untold(|| P::new(&setup, self.strategies)));
-                if story::is_told() {
-                    for (lane, _) in pair.views() {
-                        story::event(MarkKind::Start, &lane);
-                    }
-                }
-            }
-            Action::Step(action) => {
-                let pair = run.pair.as_mut()?;
-                let error = self
-                    .comparisons
-                    .step(&mut run.agreement, || pair.step(action));
-                run.mismatch = error.and_then(|error| error.lines().next().map(str::to_owned));
-                // A step without an effect is a self-loop, which keeps the space small.
-                run.steps += u8::from(run != *last);
-            }
-        }
+        let error = self
+            .comparisons
+            .step(&mut run.agreement, || self.take(&mut run.pair, action));
+        run.mismatch = error.and_then(|error| error.lines().next().map(str::to_owned));
+        // A step without an effect is a self-loop, which keeps the space small.
+        run.steps += u8::from(last.pair.is_some() && run != *last);
         Some(run)
     }
 }
@@ -204,7 +207,7 @@ impl<P: Pair> Checkable for Lockstep<P> {
 
     fn may_terminate(&self, run: &Run<P>) -> bool {
         // The caller never waits, so it can only run out of steps or of inputs.
-        run.pair.is_some()
+        run.pair.is_some() || run.mismatch.is_some()
     }
 
     fn kinds(&self) -> Vec<&'static str> {
@@ -308,14 +311,15 @@ fn mismatch_cause<P: Pair>(
     runs: &[Run<P>],
     actions: &[Action<P::Action>],
 ) -> String {
-    match (last_step(runs).0.pair.clone(), actions.last()) {
-        (Some(mut pair), Some(Action::Step(action))) => {
-            let step = Recorded::run(model.comparisons.are_ignored, || pair.step(action.clone()));
-            // A pair that steps a sampled model reports both its invariants and its comparisons.
-            let hint = step.is_difference().then_some(COMPARISON_HINT);
-            let text = mismatch_text(&step.result.err().unwrap_or_default());
-            hint.map_or_else(|| text.clone(), |hint| format!("{text} ({hint})"))
-        }
-        _ => String::new(),
-    }
+    let Some(action) = actions.last() else {
+        return String::new();
+    };
+    let mut pair = last_step(runs).0.pair.clone();
+    let step = Recorded::run(model.comparisons.are_ignored, || {
+        model.take(&mut pair, action.clone())
+    });
+    // A pair that steps a sampled model reports both its invariants and its comparisons.
+    let hint = step.is_difference().then_some(COMPARISON_HINT);
+    let text = mismatch_text(&step.result.err().unwrap_or_default());
+    hint.map_or_else(|| text.clone(), |hint| format!("{text} ({hint})"))
 }

@@ -154,7 +154,7 @@ impl Pair for Caller {
         "only the last change of a small table has any group, state and kind of range",
     ];
 
-    fn new(setup: &str, is_rebuilt: bool) -> Self {
+    fn new(setup: &str, is_rebuilt: bool) -> Result<Self, String> {
         let route =
             |id, start: Key, end: Option<Key>| Route::new(id, start.into(), end.map(Into::into), 1);
         let (keys, routes) = match setup {
@@ -184,10 +184,9 @@ impl Pair for Caller {
         // The middle of the table, where its leaf divides, lies among the keys of the calls.
         for start in (47..).step_by(4).take(insertions) {
             let end = start + 2;
-            let inserted = caller.step(Action::Insert { start, end });
-            inserted.expect("the ranges are disjoint");
+            caller.step(Action::Insert { start, end })?;
         }
-        caller
+        Ok(caller)
     }
 
     fn actions(&self) -> Vec<Action> {

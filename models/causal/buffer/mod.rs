@@ -73,8 +73,6 @@ struct Group {
     sent: Arc<Vec<Sent>>,
     /// If only `c` acts, the messages that it may receive or discard.
     offered: Option<Messages>,
-    /// The result of the setup's steps, which the first step reports.
-    setup: Comparison,
     has_restarted: bool,
     reuses_incarnation: bool,
 }
@@ -214,17 +212,16 @@ impl Pair for Group {
         "in the other setups, only the node c acts",
     ];
 
-    fn new(setup: &str, reuses_incarnation: bool) -> Self {
+    fn new(setup: &str, reuses_incarnation: bool) -> Result<Self, String> {
         let mut group = Self {
             members: array::from_fn(|member| Member::new(member, 1).into()),
             sent: Arc::default(),
             offered: None,
-            setup: Ok(()),
             has_restarted: false,
             reuses_incarnation,
         };
-        group.setup = (group.prepare(setup)).map_err(|error| format!("{error}, during the setup"));
-        group
+        group.prepare(setup)?;
+        Ok(group)
     }
 
     fn actions(&self) -> Vec<Action> {
@@ -262,7 +259,6 @@ impl Pair for Group {
     }
 
     fn step(&mut self, action: Action) -> Comparison {
-        self.setup.clone()?;
         match action {
             Action::Send { member } => {
                 let label = format_args!("message {}", self.sent.len());

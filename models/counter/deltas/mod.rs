@@ -79,8 +79,6 @@ enum Push {
 struct Ring {
     /// The position in [`SETUPS`].
     setup: usize,
-    /// The mismatch that the setup has found, which the first step reports.
-    early_mismatch: Option<String>,
     steps_left: Option<u8>,
     replicas: [Shared<Replica>; NAMES.len()],
     /// The first replica after its first count, which it had not yet sent. A restart uses it up.
@@ -299,13 +297,11 @@ impl Pair for Ring {
     ];
 
     /// Starts after `a` has incremented `x`, taken its backup, and sent the change to `b`.
-    fn new(name: &str, reuses_generation: bool) -> Self {
-        // The variant fails within two steps of the first setup, and the others would only take time.
-        let setup = if reuses_generation { 0 } else { position(name) };
+    fn new(name: &str, reuses_generation: bool) -> Result<Self, String> {
+        let setup = position(name);
         let mut ring = Self {
             setup,
-            early_mismatch: None,
-            steps_left: reuses_generation.then_some(2).or(SETUPS[setup].steps),
+            steps_left: SETUPS[setup].steps,
             replicas: NAMES.map(|name| Shared::new(Replica::new(name, 1))),
             backup: None,
             late: None,
@@ -313,8 +309,8 @@ impl Pair for Ring {
             has_exact_replies: SETUPS[setup].has_exact_replies,
             reuses_generation,
         };
-        ring.early_mismatch = ring.prepare().err();
-        ring
+        ring.prepare()?;
+        Ok(ring)
     }
 
     fn actions(&self) -> Vec<Action> {
@@ -370,9 +366,6 @@ impl Pair for Ring {
     }
 
     fn step(&mut self, action: Action) -> Comparison {
-        if let Some(mismatch) = &self.early_mismatch {
-            return Err(mismatch.clone());
-        }
         let before = self.replicas.clone();
         self.take(action)?;
         if action == Action::Inspect {

@@ -45,8 +45,8 @@ impl Pair for Formats {
     const STEPS: u8 = 1;
     const RESTRICTIONS: &'static [&'static str] = &["the inputs are fixed samples"];
 
-    fn new(_: &str, (): ()) -> Self {
-        Formats { checked: None }
+    fn new(_: &str, (): ()) -> Result<Self, String> {
+        Ok(Formats { checked: None })
     }
 
     fn actions(&self) -> Vec<Part> {
