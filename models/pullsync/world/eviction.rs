@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use concord_checker::cluster::letter;
 use concord_model_harness::story;
 use concord_model_harness::world::{Violation, Witnessed, require};
-use concord_pullsync::eviction::{Candidate, Eviction, keeps, outdated};
+use concord_pullsync::eviction::{Candidate, Deletion, Eviction, keeps};
 use concord_pullsync::process::Input;
 use concord_search::model::MarkKind;
 
@@ -98,15 +98,13 @@ impl Cluster {
         // An error without a violation means that the store has failed.
         let skipped = answered.eviction.finish(answered.confirmed, |confirmed| {
             let store = &mut self.host_mut(node).store;
-            let outdated = outdated(&Access::new(store, &mut Vec::new()), confirmed);
-            let outdated = outdated.expect("no fault is injected");
-            let mut addresses = Vec::from_iter(confirmed.iter().map(|it| it.address));
-            addresses.retain(|address| !outdated.contains(address));
-            witnessed.record("outdated_chunk_kept", !outdated.is_empty());
-            witnessed.record("confirmed_chunk_evicted", !addresses.is_empty());
-            let answer = self.ask(node, Input::Evict { addresses }, witnessed);
-            let uploads = answer.map_err(Some)?.ok_or(None)?;
-            Ok::<_, Option<Violation>>([outdated, uploads].concat())
+            let deletion = Deletion::new(&Access::new(store, &mut Vec::new()), confirmed);
+            deletion.expect("no fault is injected").run(|addresses| {
+                witnessed.record("outdated_chunk_kept", addresses.len() < confirmed.len());
+                witnessed.record("confirmed_chunk_evicted", !addresses.is_empty());
+                let answer = self.ask(node, Input::Evict { addresses }, witnessed);
+                answer.map_err(Some)?.ok_or(None)
+            })
         });
         if let Err(Some(violation)) = skipped {
             return Err(violation);

@@ -223,6 +223,8 @@ pub(super) struct Oracles<'a> {
     is_upload: bool,
     /// Whether the core has written anything or postponed a page, or a fault has struck.
     has_progressed: bool,
+    /// Whether the core has reported that a topology change has failed. Only a restart recovers from that.
+    must_exit: bool,
     trusted: Option<Trusted>,
 }
 
@@ -353,11 +355,8 @@ impl Oracles<'_> {
         check_reports(node, &pulled, &old_store, &seen).map_err(located)?;
         self.pulling.check(&seen, self.witnessed).map_err(located)?;
         self.serving.check(&seen).map_err(located)?;
+        self.must_exit |= is_change && outputs.iter().any(|it| matches!(it, Output::Failed(_)));
         all_outputs.extend(outputs);
-        // A real node would exit. This one needs the topology to take effect, and each repetition uses up a fault.
-        if is_change && fault.is_some() {
-            self.step(access, core, input, all_outputs)?;
-        }
         Ok(())
     }
 }
@@ -396,6 +395,7 @@ impl Cluster {
             witnessed,
             is_upload: matches!(input, process::Input::Put { .. }),
             has_progressed: false,
+            must_exit: false,
             trusted: None,
         });
         let mut outputs = Vec::new();
@@ -412,13 +412,14 @@ impl Cluster {
         access.verdict?;
         let Oracles {
             has_progressed,
+            must_exit,
             trusted,
             ..
         } = access.oracles.expect("they were set above");
         if has_progressed || access.struck.get().is_some() {
             self.futile_retries = Default::default();
         }
-        if has_crashed {
+        if has_crashed || must_exit {
             return self.restart(node, Restart::Kill).map(|()| None);
         }
         host.store.check_durable()?;

@@ -216,7 +216,7 @@ impl World for Cluster {
         "the tasks and the connections of a node are simulated without TLS, and a stream carries whole messages",
         "the database is simulated, each transaction is atomic, and damage destroys whole records",
         "a node learns in one step which process is at the other end of a connection",
-        "a node goes on after an error of its store, although a real node exits",
+        "a real node exits after any error of its store, but a simulated one only if the error stops a topology change",
         "a forged offer never omits a chunk",
         "a node stays down only after a crash",
         "when a node asks whether it may evict chunks, all its peers answer in one step",

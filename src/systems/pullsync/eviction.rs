@@ -60,8 +60,7 @@ impl<A: Copy + Ord> Eviction<A> {
     /// Evicts the candidates that a peer [keeps], and returns the requested chunks that stay.
     ///
     /// `kept` yields the peers' confirmations in batches, as they arrive. It is read only until every candidate is
-    /// confirmed, so a slow peer need not be awaited. `delete` passes [`Input::Evict`](crate::process::Input::Evict) to
-    /// the node, without the [`outdated`] chunks. It returns these, and those that have meanwhile become uploads.
+    /// confirmed, so a slow peer need not be awaited. `delete` runs a [`Deletion`].
     ///
     /// # Errors
     /// If `delete` fails.
@@ -124,6 +123,38 @@ pub fn outdated<S: Space>(
         }
     }
     Ok(outdated)
+}
+
+/// The deletion of confirmed chunks. No other step of the node may come between its creation and its run.
+#[derive(Debug)]
+pub struct Deletion<A> {
+    current: Vec<A>,
+    outdated: Vec<A>,
+}
+
+impl<A: Copy + Eq> Deletion<A> {
+    /// Sets the [`outdated`] chunks aside.
+    ///
+    /// # Errors
+    /// If the storage fails.
+    pub fn new<S: Space<Address = A>>(
+        storage: &impl Storage<S>,
+        confirmed: &[Candidate<A>],
+    ) -> Result<Self, StoreError> {
+        let outdated = outdated(storage, confirmed)?;
+        let mut current = Vec::from_iter(confirmed.iter().map(|candidate| candidate.address));
+        current.retain(|address| !outdated.contains(address));
+        Ok(Self { current, outdated })
+    }
+
+    /// Returns the chunks that stay: the outdated ones, and those that have meanwhile become uploads. `evict` passes the
+    /// other addresses to the node as [`Input::Evict`](crate::process::Input::Evict), and returns its answer.
+    ///
+    /// # Errors
+    /// If `evict` fails.
+    pub fn run<E>(self, evict: impl FnOnce(Vec<A>) -> Result<Vec<A>, E>) -> Result<Vec<A>, E> {
+        Ok([self.outdated, evict(self.current)?].concat())
+    }
 }
 
 #[cfg(test)]

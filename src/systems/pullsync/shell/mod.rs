@@ -34,7 +34,7 @@ use outbox::{Outbox, Wakers};
 pub use routines::{Driver, Member, Reader, Routines, Writer};
 
 use crate::error::StoreError;
-use crate::eviction::{Candidate, outdated};
+use crate::eviction::{Candidate, Deletion};
 use crate::message::{Exchanged, Output as NodeOutput, Protocol};
 use crate::process::repair::Missing;
 use crate::process::{Connection, Input, Opening, Output, Process, Store};
@@ -174,13 +174,12 @@ impl<S: Space, D: Store<S>> Shell<S, D> {
     /// If the storage fails, or the node has ended.
     pub fn evict(&self, confirmed: &[Candidate<S::Address>]) -> Result<Vec<S::Address>, Undone> {
         let core = self.0.joinable()?;
-        let outdated = outdated(&core.storage, confirmed)?;
-        let mut addresses = Vec::from_iter(confirmed.iter().map(|candidate| candidate.address));
-        addresses.retain(|address| !outdated.contains(address));
-        match self.0.step(core, Input::Evict { addresses }) {
-            Some(NodeOutput::Evicted(uploads)) => Ok([outdated, uploads?].concat()),
+        let deletion = Deletion::new(&core.storage, confirmed)?;
+        let evict = |addresses| match self.0.step(core, Input::Evict { addresses }) {
+            Some(NodeOutput::Evicted(uploads)) => Ok(uploads?),
             _ => Err(Refused.into()),
-        }
+        };
+        deletion.run(evict)
     }
 
     /// Sets the depth, below which bins are not pulled.
