@@ -103,12 +103,15 @@ impl Checked {
             let results = [("contains", set.contains(from) && set.contains(to))];
             self.check_results(results, || format!(" at the range {from}..={to}"))?;
         }
-        let compact = set.encode_compact();
-        let Some(twin) = deserialized(&compact) else {
-            let text = format!("the compact form of the set {set:?} is refused");
-            return Err(Violation::new(&NORMAL, text));
-        };
-        self.check_twin(&twin)
+        self.check_twin(&self.reloaded()?)
+    }
+
+    /// Returns the set after a round trip through a binary format, in which it has its compact form.
+    pub(super) fn reloaded(&self) -> Result<IntervalSet, Violation> {
+        bincode::deserialize(&compact(&self.set)).map_err(|error| {
+            let text = format!("the compact form of {:?} is refused: {error}", self.set);
+            Violation::new(&NORMAL, text)
+        })
     }
 
     /// Checks a set that has the same numbers, but may have another form.
@@ -123,7 +126,7 @@ impl Checked {
         let results = [
             ("eq", [set == twin, twin == set] == [true; 2]),
             ("hash", hash(set) == hash(twin)),
-            ("serialize", set.encode_compact() == twin.encode_compact()),
+            ("serialize", compact(set) == compact(twin)),
         ];
         self.check_results(results, || " beside an equal set".to_owned())
     }
@@ -244,6 +247,10 @@ impl Checked {
         self.set.remove(from..=to);
         self.held = self.held.without(&Naive::new([(from, to)]));
     }
+}
+
+fn compact(set: &IntervalSet) -> Vec<u8> {
+    bincode::serialize(set).expect("a string can be written to memory")
 }
 
 /// Returns the set that serde reads from a string.

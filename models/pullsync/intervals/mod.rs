@@ -9,7 +9,7 @@ mod texts;
 
 use std::fmt::{self, Display};
 
-use checked::{Checked, deserialized};
+use checked::Checked;
 use concord_checker::cluster::letter;
 use concord_checker::registry::Precompiled;
 use concord_model_harness::story;
@@ -38,9 +38,6 @@ const SPANS: [(u64, u64); 8] = [
     (MAX, MAX),
 ];
 
-/// The spans of the quick search, in which three of [`SPANS`] are one.
-const FEW_SPANS: [(u64, u64); 6] = [(0, 0), (1, 1), (2, 2), (3, 3), (4, MAX - 1), (MAX, MAX)];
-
 /// The lower limit of each set.
 const LIMITS: [u64; 2] = [0, 2];
 
@@ -49,6 +46,9 @@ const MALFORMED: &str = "1;3,3;5";
 
 /// How many numbers [`Operation::Extend`] adds. A set that grows by over a quarter reconsiders its form.
 const EXTENSION: usize = 50;
+
+/// The first and the last of 300,000 numbers that lie 1,000 apart. With so many ranges, a set's blocks grow larger.
+const PADDING: (u64, u64) = (1 << 50, (1 << 50) + 299_999_000);
 
 const NORMAL: Requirement = Requirement {
     name: "intervals_normal",
@@ -80,6 +80,8 @@ enum Operation {
     Add(u64, u64),
     /// The set gets every other number from this one on.
     Extend(u64),
+    /// The set is extended while it also has the numbers of [`PADDING`].
+    ExtendPadded(u64),
     Remove(u64, u64),
     Merge(u8),
     ParseOwn,
@@ -100,6 +102,10 @@ impl Display for Action {
                 f,
                 "{set} adds every other number from {from}, up to {EXTENSION} in all"
             ),
+            Operation::ExtendPadded(from) => {
+                let extend = Action(self.0, Operation::Extend(from));
+                write!(f, "{extend}, while it has 300,000 further ranges")
+            }
             Operation::Remove(from, to) => write!(f, "{set} removes {from}..={to}"),
             Operation::Merge(other) => write!(f, "{set} merges the ranges of {}", letter(other)),
             Operation::ParseOwn => write!(f, "{set} is parsed from its own text"),
@@ -138,6 +144,12 @@ impl Checked {
         );
         self.expect(&Naive::new([(from, to)]));
         Ok(())
+    }
+
+    fn extend(&mut self, from: u64) {
+        let numbers = (from..=MAX).step_by(2).take(EXTENSION);
+        self.set.extend(numbers.clone());
+        self.expect(&Naive::new(numbers.map(|number| (number, number))));
     }
 
     fn parse(&mut self, text: &str) -> Result<(), Violation> {
@@ -190,7 +202,7 @@ impl Sets {
                     operations.extend(ends.flat_map(|&to| [Add(from, to), Remove(from, to)]));
                 }
                 operations.retain(|operation| !shape.reshapings.contains(operation));
-                operations.push(Query);
+                operations.extend([Query, ExtendPadded(shape.inner_gap)]);
                 operations.extend(&shape.reshapings);
             }
             [Action(_, Fill(_))] => operations = vec![Query, Merge(1)],
@@ -225,12 +237,14 @@ impl World for Sets {
     const RESTRICTIONS: &'static [&'static str] = &[
         "there are two sets, whose ranges start and end near 0 or 2^64, unless they begin in one of 14 shapes \
         of up to 180 ranges and then get only a few calls",
+        "a small set gets every call that concerns it alone only while the other set is empty",
+        "the unusual and damaged texts are a fixed list of samples",
     ];
 
     fn kind(action: &Action) -> &'static str {
         match action.1 {
             Operation::Fill(_) => "fill",
-            Operation::Add(..) | Operation::Extend(_) => "add",
+            Operation::Add(..) | Operation::Extend(_) | Operation::ExtendPadded(_) => "add",
             Operation::Remove(..) => "remove",
             Operation::Merge(_) => "merge",
             Operation::ParseOwn
@@ -265,10 +279,11 @@ impl World for Sets {
                 *own = Checked::new(SHAPES[shape].limit, &SHAPES[shape].ranges)
             }
             Operation::Add(from, to) => own.add(from, to, witnessed)?,
-            Operation::Extend(from) => {
-                let numbers = (from..=MAX).step_by(2).take(EXTENSION);
-                own.set.extend(numbers.clone());
-                own.expect(&Naive::new(numbers.map(|number| (number, number))));
+            Operation::Extend(from) => own.extend(from),
+            Operation::ExtendPadded(from) => {
+                own.set.extend((PADDING.0..=PADDING.1).step_by(1_000));
+                own.extend(from);
+                own.remove(PADDING.0, PADDING.1);
             }
             Operation::Remove(from, to) => own.remove(from, to),
             Operation::Merge(other) => {
@@ -278,10 +293,7 @@ impl World for Sets {
                 own.expect(&other.held);
             }
             Operation::ParseOwn => own.parse(&own.set.encode())?,
-            Operation::ParseCompact => {
-                own.set =
-                    deserialized(&own.set.encode_compact()).expect("the last step has parsed it");
-            }
+            Operation::ParseCompact => own.set = own.reloaded()?,
             Operation::ParseEmpty => {
                 *own = Checked::new(own.limit, &[]);
                 own.parse(&own.set.encode())?;
@@ -332,7 +344,7 @@ impl Sequenced for Sets {
         }
     }
 
-    /// Small sets have finitely many states, so their sequences have any length. Their extra calls have further ranges.
+    /// Small sets have finitely many states, so their sequences have any length.
     fn calls(&self, extra_calls: usize, actions: &mut Vec<Action>) {
         use Operation::*;
         if let Some(shape) = self.shape() {
@@ -346,20 +358,19 @@ impl Sequenced for Sets {
                     .map(|operation| Action(0, operation)),
             );
         }
-        let spans: &[_] = if extra_calls == 0 { &FEW_SPANS } else { &SPANS };
-        for set in 0..LIMITS.len() as u8 {
-            for (from, _) in spans {
-                actions.extend(spans.iter().map(|(_, to)| Action(set, Add(*from, *to))));
+        for (set, other) in [(0, 1), (1, 0)] {
+            let mut operations = vec![Merge(other)];
+            // Only merges and some queries depend on both sets. Single spans are enough to reach every pair of sets.
+            if self.sets[usize::from(other)].held.0.is_empty() {
+                for (from, _) in SPANS {
+                    operations.extend(SPANS.map(|(_, to)| Add(from, to)));
+                }
+                operations.extend([Merge(set), ParseOwn, ParseEmpty, ParseMalformed, Query]);
+            } else if set == 0 {
+                operations.extend(SPANS.map(|(from, to)| Add(from, to)));
+                operations.push(Query);
             }
-            let others = [
-                Merge(0),
-                Merge(1),
-                ParseOwn,
-                ParseEmpty,
-                ParseMalformed,
-                Query,
-            ];
-            actions.extend(others.map(|operation| Action(set, operation)));
+            actions.extend(operations.into_iter().map(|it| Action(set, it)));
         }
     }
 }

@@ -39,6 +39,8 @@ pub(super) struct Shape {
     pub(super) ranges: Vec<Range>,
     /// The numbers around the ends of the set, of its first block, and of a word.
     pub(super) points: Vec<u64>,
+    /// A number that follows a range in the second block, without touching it.
+    pub(super) inner_gap: u64,
     /// The few changes that may give the set another form, and that further calls therefore follow.
     pub(super) reshapings: Vec<Operation>,
 }
@@ -55,6 +57,7 @@ impl Shape {
         let (first, last) = (at(0), at(count.saturating_sub(1)));
         let middle = at(count / 2).0.midpoint(at(count / 2).1);
         let below = first.0.saturating_sub(700);
+        let inner_gap = at(60).1 + 2;
         let far = last.1.saturating_add(100_000);
 
         let mut points = vec![0, below, middle, middle | 63, (middle | 63) + 1, far, MAX];
@@ -74,7 +77,7 @@ impl Shape {
         let single = |number| Add(number, number);
         let mut reshapings = vec![
             single(below),
-            single(at(60).1 + 2),
+            single(inner_gap),
             single(far),
             Add(first.0, middle),
             Add(middle, MAX),
@@ -93,6 +96,7 @@ impl Shape {
             limit,
             ranges,
             points,
+            inner_gap,
             reshapings,
         }
     }

@@ -42,6 +42,9 @@ const CASES: &[Case] = &[
     ("\x02\0\0\0\x05\0\0\0\0\0\0\0\0", NO_START, None),
     ("\x02\0\0\0\x05\0\0\0\0\0\0\0", NO_START, None),
     ("\x02\0\0\0", NO_START, None),
+    // These bitmaps begin in the highest word. The second has a further one.
+    ("\x02\0\x7f\x7f\x7f\x7f\x7f\x7f\x7f\x7f\x7f\x0f\0\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0", NO_START, Some("0;3w5e11264sgqo,3w5e11264sgqo")),
+    ("\x02\0\x7f\x7f\x7f\x7f\x7f\x7f\x7f\x7f\x7f\x0f\0\x01\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0", NO_START, None),
 ];
 
 pub(super) fn check() -> Result<(), Violation> {

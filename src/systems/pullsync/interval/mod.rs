@@ -223,12 +223,6 @@ impl IntervalSet {
         text::encode(self)
     }
 
-    /// Returns the string that serde writes in binary formats, for models that have no such format.
-    #[doc(hidden)]
-    pub fn encode_compact(&self) -> String {
-        compact::encode(self)
-    }
-
     /// Parses the output of [`Self::encode`]. O(n) for ascending ranges, and otherwise one change per range.
     ///
     /// # Errors
@@ -387,7 +381,7 @@ impl Serialize for IntervalSet {
         if serializer.is_human_readable() {
             serializer.serialize_str(&self.encode())
         } else {
-            serializer.serialize_str(&self.encode_compact())
+            serializer.serialize_str(&compact::encode(self))
         }
     }
 }
