@@ -25,7 +25,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         [intervals::model()],
     );
     models.extend(checking(
-        "Checks the current core's messages, addresses and stamps at their real sizes against the specification.",
+        "Checks fixed samples of the current core's messages, addresses and stamps against the specification.",
         [formats::model()],
     ));
     models.extend(presets(world::presets::models()));

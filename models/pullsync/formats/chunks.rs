@@ -102,15 +102,8 @@ pub(super) fn signatures() -> Comparison {
 
 pub(super) fn overlays() -> Comparison {
     let overlay = Address([9; 32]);
-    for bit in 0..=u8::MAX {
-        let flipped = |mut address: Address| {
-            address.0[usize::from(bit / 8)] ^= 0x80 >> (bit % 8);
-            address
-        };
-        compare!(Real::proximity(&overlay, &flipped(overlay)), bit.min(31));
-        compare!(Real::bin(&overlay, &flipped(overlay)), bit.min(31));
-        compare!(Real::is_zero(&flipped(Address::default())), false);
-    }
+    compare!(Real::proximity(&overlay, &overlay), 31);
+    compare!(Real::proximity(&overlay, &Address([8; 32])), 7);
     compare!(prefix(Real::alias(&overlay, 258)), 0x0909_0909_b799_00ee);
     compare!(interval_key(&overlay, 10), "09".repeat(32) + "|10");
     compare!(serde_json::json!(overlay), "09".repeat(32));

@@ -1,6 +1,7 @@
 //! The bytes of real nodes, which the cluster replaces by one-byte names: messages, addresses, signatures and stamps.
 //!
-//! Each step checks one part of the specification, on both sides of each of its limits.
+//! Each step checks fixed samples of one part of the specification. They reach the code that the cluster does not run,
+//! and `tests/pullsync` has further ones.
 
 mod chunks;
 mod wire;
@@ -43,7 +44,8 @@ impl Pair for Formats {
     const SETUPS: &'static [&'static str] = &["without any state"];
     const KINDS: &'static [&'static str] = &["check"];
     const STEPS: u8 = 1;
-    const RESTRICTIONS: &'static [&'static str] = &["the inputs are fixed samples"];
+    const RESTRICTIONS: &'static [&'static str] =
+        &["the inputs are a fixed list of samples, so this is no search"];
 
     fn new(_: &str, (): ()) -> Result<Self, String> {
         Ok(Formats { checked: None })

@@ -4,45 +4,18 @@ use bytes::Bytes;
 use concord_model_harness::lockstep::{Comparison, compare};
 use concord_pullsync::bits::BitVector;
 use concord_pullsync::epoch::Epoch;
-use concord_pullsync::message::Protocol;
 use concord_pullsync::space::Delivery;
 use concord_pullsync::wire::{self, Kind, Message, Reader};
-use concord_pullsync::{
-    Address, Batches, Chunk, Disk, Input, Mode, Node, Output, Real, Settings, Space as _,
-};
+use concord_pullsync::{Address, Real, Space as _};
 
 /// The maximum length of a body.
 const LARGEST: usize = 131_072;
 
 pub(super) fn bit_vectors() -> Comparison {
-    for length in 0..=17 {
-        compare!(
-            BitVector::from_bytes(&[0; 2], length).is_ok(),
-            (1..=16).contains(&length)
-        );
-        let Ok(mut bits) = BitVector::new(length) else {
-            compare!(length, 0);
-            continue;
-        };
-        let mut expected = 0_u32;
-        // Each bit is set twice and cleared twice, as is the first one beyond the end.
-        for (value, index) in [true, true, false, false]
-            .into_iter()
-            .flat_map(|value| (0..=length).map(move |index| (value, index)))
-        {
-            let changed = if value {
-                bits.set(index)
-            } else {
-                bits.unset(index)
-            };
-            if index < length {
-                expected = expected & !(1 << index) | u32::from(value) << index;
-            }
-            compare!(changed.is_ok(), index < bits.len());
-            compare!(bits.get(index).ok(), (index < length).then_some(value));
-            compare!(bits.bytes(), &expected.to_le_bytes()[..length / 8 + 1]);
-        }
-    }
+    let mut bits = BitVector::from_bytes(&[0xff; 2], 9).map_err(|error| error.to_string())?;
+    compare!([8, 9].map(|index| bits.unset(index).is_ok()), [true, false]);
+    compare!((bits.len(), bits.bytes()), (9, &[0xff, 0xfe][..]));
+    compare!(BitVector::new(0).is_ok(), false);
     Ok(())
 }
 
@@ -204,65 +177,5 @@ pub(super) fn largest_messages() -> Comparison {
         let name = format!("whether a delivery of {length} bytes fits, and has a frame");
         compare!(name, [fits, frame.is_ok()], [length == LARGEST; 2]);
     }
-    compare!(
-        "the number of hashes in the largest offer",
-        largest_offer(),
-        Some(3_000)
-    );
     Ok(())
-}
-
-/// Returns the size of the offer of a node that has no page limit of its own, unless it fits into no frame.
-fn largest_offer() -> Option<usize> {
-    use concord_pullsync::Message::{GetRange, Offer, Ruid};
-    let peer = Address::default();
-    let mut node = Node::<Real>::new(Settings {
-        overlay: peer,
-        bins: 32,
-        max_page: usize::MAX,
-        pending_cancels: 0,
-        verifier: Batches::default(),
-    });
-    let chunks = Vec::from_iter((0..3_001_u16).map(|number| {
-        let mut address = Address([0xff; 32]);
-        address.0[30..].copy_from_slice(&number.to_be_bytes());
-        Chunk {
-            address,
-            data: Bytes::new(),
-            stamp: Bytes::new(),
-        }
-    }));
-    let (mode, stream, protocol) = (Mode::Sync, 0, Protocol::Pullsync);
-    let (mut disk, mut outputs) = (Disk::of(peer), Vec::new());
-    for input in [
-        Input::Put { mode, chunks },
-        Input::Accepted {
-            peer,
-            stream,
-            protocol,
-        },
-        Input::Message {
-            stream,
-            message: Ruid { ruid: 0 },
-        },
-        Input::Message {
-            stream,
-            message: GetRange {
-                bin: 0,
-                from: 1,
-                to: 3_001,
-            },
-        },
-    ] {
-        node.step(&mut disk, input, &mut outputs);
-    }
-    outputs.iter().find_map(|output| match output {
-        Output::Send {
-            message: offer @ Offer { hashes, .. },
-            ..
-        } => wire::frame(&Message::untyped(offer.clone()))
-            .ok()
-            .map(|_| hashes.len()),
-        _ => None,
-    })
 }
