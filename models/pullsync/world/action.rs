@@ -272,6 +272,7 @@ pub(super) enum Forgery {
     Overtaken,
     FewerCursors,
     MoreCursors,
+    ShortEpochs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -680,6 +681,7 @@ impl Display for Forgery {
             Forgery::Overtaken => "the next message overtakes the delivery",
             Forgery::FewerCursors => "the ack has too few cursors",
             Forgery::MoreCursors => "the ack has too many cursors",
+            Forgery::ShortEpochs => "the ack's epochs have a cursor only for bin 0",
         })
     }
 }

@@ -126,7 +126,9 @@ impl Packet {
             Packet::Message(_, Message::Delivery(_)) => {
                 &[InvalidChunk, Unsolicited, Omitted, Repeated, Overtaken]
             }
-            Packet::Message(_, Message::AckWithEpochs { .. }) => &[FewerCursors, MoreCursors],
+            Packet::Message(_, Message::AckWithEpochs { .. }) => {
+                &[FewerCursors, MoreCursors, ShortEpochs]
+            }
             _ => &[],
         }
     }
@@ -599,6 +601,9 @@ impl Cluster {
             (Forgery::Unsolicited, Message::Delivery(delivery)) => delivery.address = Some(u8::MAX),
             (Forgery::FewerCursors, Message::AckWithEpochs { cursors, .. }) => cursors.truncate(2),
             (Forgery::MoreCursors, Message::AckWithEpochs { cursors, .. }) => cursors.resize(5, 0),
+            (Forgery::ShortEpochs, Message::AckWithEpochs { epochs, .. }) => {
+                epochs.iter_mut().for_each(|it| it.cursors.truncate(1));
+            }
             (Forgery::Omitted, _) => drop(packets.remove(index)),
             (Forgery::Repeated, _) => packets.insert(index, packets[index].clone()),
             (Forgery::Overtaken, _) if !tail.is_empty() => packets.swap(index, index + 1),

@@ -9,7 +9,7 @@ use concord_model_harness::world::preset::{self, Script, Searched as _};
 use concord_pullsync::Mode;
 
 use super::action::Action::{Call as At, Restart as Restarts};
-use super::action::{Action, Call, Fault, Loss, Operation, Pick, Publication, Restart};
+use super::action::{Action, Call, Fault, Forgery, Loss, Operation, Pick, Publication, Restart};
 use super::properties::*;
 use super::{Cluster, SNAPSHOT_TRUSTED};
 use crate::reading::Pullsync;
@@ -491,8 +491,9 @@ fn clones() -> Preset {
             script.take(At(third(script), Call::Upload(4)));
         },
     )
-    .only("the only calls and faults are uploads, broken connections and crashes of a", |_, action| {
+    .only("the only calls and faults are uploads, broken connections, crashes of a, and short epochs of c", |_, action| {
         matches!(action, At(A | C, Call::Upload(1)) | Action::Disconnect(..) | Restarts(A, Restart::Kill))
+            || *action == Action::Forge(C, B, Forgery::ShortEpochs)
     })
     .reaches("alias_pulled", &[NAMES_IDENTIFY_PROCESSES, SEALED_IMPLIES_PRESENT, EVENTUAL_REPLICATION])
 }

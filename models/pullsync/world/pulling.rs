@@ -294,9 +294,10 @@ impl Pulling {
         let unchanged = match epochs.windows(2).find(|pair| Some(pair[0].id) == met) {
             Some(pair) => &pair[1].cursors,
             None if epoch.is_none() || epoch == met => cursors,
-            None => &[0; BINS as usize],
+            None => &[],
         };
-        for (bin, highest) in (0..).zip(unchanged) {
+        for bin in 0..BINS {
+            let highest = unchanged.get(usize::from(bin)).unwrap_or(&0);
             if store.contents.sealed(peer, bin).last() > Some(highest) {
                 required.writes.push(Write::Unseal { peer, bin });
             }
@@ -313,6 +314,7 @@ impl Pulling {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let mut cancels = 0_u32;
+        let mut passed = Vec::new();
         for output in seen.outputs {
             match *output {
                 Output::Exchanged(ref report) => {
@@ -348,6 +350,9 @@ impl Pulling {
                         exchange.due == Some(Ending::BadPage)
                             && exchange.topmost > Some(exchange.range.from),
                     );
+                    if matches!(exchange.due, Some(Ending::BadPage | Ending::Postponed)) {
+                        passed.push(exchange);
+                    }
                 }
                 Output::Open {
                     purpose: Purpose::Cancel { ruid },
@@ -393,7 +398,28 @@ impl Pulling {
             );
         }
         self.exchanges.retain(|_, exchange| exchange.due.is_none());
+        for exchange in passed.iter().filter(|_| !seen.has_failed) {
+            self.check_goes_on(exchange, seen)?;
+        }
         self.check_workers(seen)
+    }
+
+    /// Checks that a bad or postponed page leaves no other ID to the retry timer (spec 7.1, and 9.4, step 6).
+    fn check_goes_on(&self, exchange: &Outgoing, seen: &Observed<'_>) -> Result<(), Violation> {
+        let Outgoing { key, range, .. } = *exchange;
+        let topmost = exchange.topmost.unwrap_or(0);
+        let is_live = key.worker == Worker::Live;
+        let is_bisected = exchange.due == Some(Ending::BadPage) && range.from < topmost;
+        let passed = if is_live || is_bisected { 0 } else { topmost };
+        let next = seen.store.contents.missing_above(key.peer, key.bin, passed);
+        let is_running = |worker| self.is_running(WorkerKey { worker, ..key });
+        require!(
+            WORKERS_EXACT,
+            (next > self.cursor(key)? || is_running(Worker::Hist))
+                && (!is_live || is_running(Worker::Live)),
+            "{exchange}, but the bin's workers do not go on at once"
+        );
+        Ok(())
     }
 
     fn end_exchange(&mut self, report: &Exchanged<Names>) -> Result<Option<Outgoing>, Violation> {

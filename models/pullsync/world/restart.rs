@@ -192,7 +192,7 @@ impl Store {
     }
 
     fn rebuild(&mut self, loss: Loss) -> Result<(), Violation> {
-        let damaged = Damaged::new(&self.contents, loss);
+        let mut damaged = Damaged::new(&self.contents, loss);
         let mut new = Contents::default();
         let filled = rebuild::fill(&damaged, &mut new, &self.overlay);
         require!(
@@ -211,6 +211,20 @@ impl Store {
                 rebuild::fill(&damaged, &mut Contents::default(), &other).is_err() == is_foreign,
                 "a rebuild for another overlay must fail exactly if the bins differ"
             );
+        }
+        if matches!(loss, Loss::Format | Loss::LostTable) {
+            // One of these tables or the format record must show that the file is a chunk store.
+            let tables = &[rebuild::Table::Chunks, rebuild::Table::Epochs];
+            for absent in [&tables[..1], &tables[1..], tables] {
+                damaged.absent = absent;
+                let refusal =
+                    rebuild::fill(&damaged, &mut Contents::default(), &self.overlay).err();
+                require!(
+                    CHUNKS_SURVIVE,
+                    refusal.is_some() == (loss == Loss::Format && absent == tables),
+                    "the rebuild of a file without the tables {absent:?} has the error {refusal:?}"
+                );
+            }
         }
         (new.history.uploads).clone_from(&self.contents.history.uploads);
         (new.history.deleted).clone_from(&self.contents.history.deleted);

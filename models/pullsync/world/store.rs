@@ -147,6 +147,7 @@ impl Store {
         mode: Mode,
         chunks: &[Chunk<Names>],
         placed: &[Placed],
+        counted: (u64, u64),
     ) -> Result<(), Violation> {
         self.check_index(before)?;
         let is_entered = |chunk: &Chunk<Names>| self.contents.is_indexed(chunk.address);
@@ -181,11 +182,14 @@ impl Store {
         }
         let mut reference = Records::of(before);
         let mut expected = Vec::new();
-        let is_grouped = mode == Mode::Sync;
-        for version in chunks.chunk_by(|one, next| {
-            is_grouped && (one.address, one.data) == (next.address, next.data)
-        }) {
+        let (mut new, mut again) = (0, 0);
+        let is_pulled = mode == Mode::Sync;
+        for version in chunks
+            .chunk_by(|one, next| is_pulled && (one.address, one.data) == (next.address, next.data))
+        {
             let first = reference.place(self, mode, version);
+            new += u64::from(is_pulled && !first.exists);
+            again += u64::from(is_pulled && first.exists);
             expected.push(first);
             let exists = true;
             expected.extend(version[1..].iter().map(|_| Placed { exists, ..first }));
@@ -198,6 +202,11 @@ impl Store {
             joined(placed.iter().map(show_placed), ", "),
             Records::of(&self.contents),
             joined(expected.iter().map(show_placed), ", ")
+        );
+        require!(
+            MATCHES_STORE,
+            counted == (new, again),
+            "the store counts {counted:?} pulled versions as new and as known, expected ({new}, {again})"
         );
         Ok(())
     }
@@ -497,6 +506,7 @@ impl Storage<Names> for Access<'_> {
         let placed = self
             .store
             .transact(|tables| store::put(tables, &overlay, mode, chunks));
+        let counted = std::mem::take(&mut self.store.contents.counted);
         let history = &mut self.store.contents.history;
         for chunk in chunks {
             history.destroyed.remove(&chunk.address);
@@ -508,7 +518,7 @@ impl Storage<Names> for Access<'_> {
             }
         }
         self.writes.push(Write::Put(mode, chunks.to_vec()));
-        self.check(|store| store.check_put(&before, mode, chunks, &placed));
+        self.check(|store| store.check_put(&before, mode, chunks, &placed, counted));
         Ok(placed)
     }
 

@@ -15,6 +15,9 @@ use crate::names;
 /// The number of timer periods for which a puller must wait for a chunk before it asks a second peer.
 pub(super) const TIMEOUT_PERIODS: u8 = 4;
 
+/// A timer's periods are counted only this far, so that an endless wait soon becomes a cycle, which violates the goals.
+const MAX_PERIODS: u8 = 4 * TIMEOUT_PERIODS;
+
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Streams {
     pub(super) open: FlatMap<u32, Stream>,
@@ -90,7 +93,7 @@ impl Streams {
             }),
             Input::Idle { stream } => self.change(stream, |open| {
                 open.has_timer = false;
-                open.periods = open.periods.saturating_add(1);
+                open.periods = MAX_PERIODS.min(open.periods + 1);
             }),
             Input::Ended {
                 stream,

@@ -37,6 +37,8 @@ pub(super) struct Contents {
     loss_records: [Option<Listing>; 2],
     /// The table of lost chunks, if it exists.
     lost: Option<Vec<u8>>,
+    /// The numbers of new and of known chunks that a put has counted. Its check takes them, so they add no states.
+    pub(super) counted: (u64, u64),
     pub(super) history: History,
 }
 
@@ -233,7 +235,8 @@ impl Tables<Names> for Contents {
         Ok(())
     }
 
-    fn count_synced(&mut self, _: u64, _: u64) -> Result<(), Refusal> {
+    fn count_synced(&mut self, new: u64, again: u64) -> Result<(), Refusal> {
+        self.counted = (self.counted.0 + new, self.counted.1 + again);
         Ok(())
     }
 
@@ -330,6 +333,8 @@ pub(super) struct Damaged<'a> {
     pub(super) chunk: Option<u8>,
     /// The chunk whose entries are destroyed in both tables of the pull index. The counters are then lost too.
     pub(super) entry: Option<u8>,
+    /// The tables of which the file has no trace.
+    pub(super) absent: &'a [Table],
 }
 
 impl<'a> Damaged<'a> {
@@ -349,6 +354,7 @@ impl<'a> Damaged<'a> {
             loss,
             chunk,
             entry,
+            absent: &[],
         }
     }
 }
@@ -365,7 +371,7 @@ impl Salvage<Names, Contents> for Damaged<'_> {
     }
 
     fn may_have(&self, table: Table) -> bool {
-        table != Table::Lost || self.file.lost.is_some()
+        !self.absent.contains(&table) && (table != Table::Lost || self.file.lost.is_some())
     }
 
     fn copy(&self, table: Table, to: &mut Contents) -> Result<bool, Refusal> {
