@@ -121,6 +121,8 @@ pub(super) enum HostStep {
     ScanCopies,
     /// Like `ScanCopies`, but with every layout of the copied entries.
     ScanAllCopies,
+    /// Checks a fixed sample that depends on no state, so only one script takes this step.
+    TryRareInputs,
     LoseCheckpoint,
     LoseDisk,
     Backup,
@@ -203,6 +205,7 @@ impl Action {
                 HostStep::Damage(..) => "damage",
                 HostStep::LoseCheckpoint => "lose_checkpoint",
                 HostStep::ScanCopies | HostStep::ScanAllCopies => "scan_copies",
+                HostStep::TryRareInputs => "malformed",
                 HostStep::Restart => "restart",
                 HostStep::Fork => "fork",
                 HostStep::LoseDisk => "lose_disk",
@@ -299,6 +302,7 @@ impl HostStep {
                     "{OPERATOR} recovers torn and damaged copies of the files of {host}"
                 );
             }
+            Self::TryRareInputs => return write!(f, "{OPERATOR} gives new replicas rare inputs"),
             Self::Call(operation) => &format!("gets the call `{}`", operation.name()),
             Self::CallOn(operation, element) => &format!("is asked to {}", operation.text(element)),
             Self::InterruptCheckpointAfter(count) => {

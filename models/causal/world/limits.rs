@@ -1,14 +1,14 @@
 //! Inputs that no correct peer produces within a model: malformed updates, the messages of other releases, an initial
-//! clock, and the last sequence number.
+//! clock, the last sequence number, and the envelopes of the transport.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use concord_base::proto::{put_bytes, put_varint};
-use concord_causal::framed::Msg;
+use concord_causal::framed::{self, Fragment, Msg};
 use concord_causal::process::Parameters;
 use concord_causal::replica::transfer::{self, MAX_WINDOW};
 use concord_causal::replica::{Replica, Store, Update};
-use concord_causal::{Clock, FramedRequest, Node, Settings, SubmitError};
+use concord_causal::{Clock, FramedRequest, Group, Name, Node, Settings, SubmitError};
 use concord_model_harness::world::{Violation, require};
 
 use super::disk::Disk;
@@ -16,7 +16,7 @@ use super::ledger::{Ledger, ids_text};
 use super::network::Packet;
 use super::process::{Driver, rejected};
 use super::properties::{
-    CAUSAL_DELIVERY, CLOCK_IS_DELIVERED, MATCHES_OR_SET, NO_POISON, STAMP_UNIQUE,
+    CAUSAL_DELIVERY, CLOCK_IS_DELIVERED, CODEC_ROUND_TRIP, MATCHES_OR_SET, NO_POISON, STAMP_UNIQUE,
 };
 use super::recovery::recover;
 
@@ -142,15 +142,38 @@ pub(super) fn check_packet(receiver: &Driver, valid: &Packet) -> Result<(), Viol
     Ok(())
 }
 
-/// Checks the inputs that need only new replicas. They depend on no state, so one run serves all steps.
+/// Checks a fixed sample of the inputs that need only new replicas.
 pub(super) fn check_rare_inputs() -> Result<(), Violation> {
-    static RESULT: LazyLock<Result<(), Violation>> = LazyLock::new(|| {
-        let group = Vec::from_iter(crate::settings(3, 0).map(|it| Arc::new(it.of_replica())));
-        check_overflow(&group[0])?;
-        check_initial_clock(&group[0])?;
-        check_other_layouts(&group)
-    });
-    RESULT.clone()
+    for names in [&["a"][..], &["a", "b", "a"], &["a", ""], &["a", "b|"]] {
+        let group = Group::new(names.iter().map(Name::new));
+        require!(NO_POISON, group.is_err(), "the group {names:?} is accepted");
+    }
+    let group = Vec::from_iter(crate::settings(3, 0).map(|it| Arc::new(it.of_replica())));
+    check_envelopes()?;
+    check_overflow(&group[0])?;
+    check_initial_clock(&group[0])?;
+    check_other_layouts(&group)
+}
+
+/// Checks that the transport's envelopes are read as they were written, whatever the number of digits of their sizes.
+fn check_envelopes() -> Result<(), Violation> {
+    for (size, is_last) in [(0, true), (1, false), (127, true), (20_000, false)] {
+        let bytes = vec![7; size as usize].into();
+        let fragment = Fragment { bytes, is_last };
+        let frame = framed::frame(&fragment.encode());
+        let read =
+            framed::first_frame(&frame).and_then(|(body, _)| Fragment::decode(&frame.slice(body)));
+        let name = framed::decode_cluster(&framed::encode_cluster(&fragment.bytes));
+        let status = framed::decode_confirmation(&framed::encode_confirmation(size));
+        require!(
+            CODEC_ROUND_TRIP,
+            name == Ok(Some(fragment.bytes.clone()))
+                && read == Ok(Some(fragment))
+                && status == Ok(size),
+            "a fragment or a cluster name of {size} bytes, or the status {size}, is not read as it was written"
+        );
+    }
+    Ok(())
 }
 
 /// Checks that a member continues from the group's initial clock, whose messages no peer needs. Its numbers take

@@ -4,8 +4,9 @@ use std::hash::{Hash, Hasher};
 use std::ptr;
 
 use bytes::Bytes;
+use concord_causal::Node;
+use concord_causal::replica::Update;
 use concord_causal::replica::transfer::{self, Connection, Pace};
-use concord_causal::{Node, framed};
 use concord_model_harness::shared::Shared;
 use concord_model_harness::story;
 use concord_model_harness::world::{Violation, require};
@@ -14,10 +15,9 @@ use concord_search::model::MarkKind;
 use super::action::host_name;
 use super::expected::Change;
 use super::ledger::Ledger;
-use super::properties::{BOUNDED_TRANSFERS, CODEC_ROUND_TRIP};
+use super::process::messages_in;
+use super::properties::BOUNDED_TRANSFERS;
 use super::raw::piece_len;
-
-const FRAGMENT_BYTES: usize = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Kind {
@@ -42,60 +42,33 @@ pub(super) struct Packet {
     pub(super) wire: Bytes,
     pub(super) kind: Kind,
     pub(super) change: Change,
+    /// The encoded part of which the packet has a piece. Only texts read it.
+    pub(super) part: Option<Bytes>,
 }
 
 impl Hash for Packet {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        // The encoding determines `sent` and `kind`.
+        // The encoding determines `sent`, `kind` and `part`.
         (&self.wire, self.change).hash(hasher);
     }
 }
 
 impl Packet {
-    /// Encodes a packet, and checks that its fragments survive the transport's envelopes.
-    pub(super) fn new(
-        sent: transfer::Packet,
-        kind: Kind,
-        change: Change,
-    ) -> Result<Self, Violation> {
-        let wire = sent.to_bytes();
-        // Most packets have only a report, and differ too little to repay the check.
-        let has_contents = change.messages != 0 || sent.has_piece();
-        for (index, chunk) in wire
-            .chunks(FRAGMENT_BYTES)
-            .enumerate()
-            .filter(|_| has_contents)
-        {
-            let fragment = framed::Fragment {
-                bytes: wire.slice_ref(chunk),
-                is_last: (index + 1) * FRAGMENT_BYTES >= wire.len(),
-            };
-            let frame = framed::frame(&fragment.encode());
-            let read = framed::first_frame(&frame)
-                .and_then(|(body, _)| framed::Fragment::decode(&frame.slice(body)));
-            require!(
-                CODEC_ROUND_TRIP,
-                read == Ok(Some(fragment)),
-                "fragment {index} is read as {read:?}"
-            );
-        }
-        Ok(Self {
-            sent,
-            wire,
-            kind,
-            change,
-        })
-    }
-
     pub(super) fn sender(&self) -> Node {
         self.change.report.expect("every packet has a report").0
     }
 
     /// Describes the messages that the packet carries, if it has any.
     fn contents(&self, ledger: &Ledger) -> Option<String> {
-        let piece = || "a piece of a transfer".to_owned();
-        let contents = self.change.contents(ledger);
-        contents.or_else(|| self.sent.has_piece().then(piece))
+        let Some(part) = &self.part else {
+            return self.change.contents(ledger);
+        };
+        let part = Update::from_bytes(part).ok()?;
+        if part.has_snapshot() {
+            return Some("a piece of a snapshot".to_owned());
+        }
+        let messages = messages_in(ledger, &part).ok()?;
+        Some(format!("a piece of {}", ledger.text(messages)))
     }
 
     pub(super) fn text(&self, ledger: &Ledger) -> String {

@@ -77,7 +77,7 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Causal>> {
     // Without a backup, a fork would spend the budget of restores on a lost disk.
     let is_single = |_: &Cluster, action: &Action| !matches!(action, Host(_, Fork));
     Preset::new("causal/search", "", bounds)
-        .after(CONNECTED, connect)
+        .after(CONNECTED, |script| script.settle())
         .only(
             "restoring a backup and making the next call are separate steps",
             is_single,
@@ -92,7 +92,7 @@ fn network() -> Preset {
         &[("calls", 1), ("disconnects", 1)],
     )
     .full(&[("calls", 2)])
-    .after(CONNECTED, connect)
+    .after(CONNECTED, |script| script.settle())
     .reaches(
         "log_drained",
         &[
@@ -112,7 +112,7 @@ fn writers() -> Preset {
         &[("replicas", 3), ("calls", 2), ("preemptions", 1)],
     )
     .full(&[("writers", 3), ("preemptions", 2)])
-    .after(CONNECTED, connect)
+    .after(CONNECTED, |script| script.settle())
     .reaches("waiting_delivered", &[CAUSAL_DELIVERY, CLOCK_IS_DELIVERED])
     .variant(FIFO_DELIVERY, &[])
 }
@@ -144,7 +144,7 @@ fn relay() -> Preset {
         ],
     )
     .full(&[("writers", 2), ("calls", 2)])
-    .after(CONNECTED, connect)
+    .after(CONNECTED, |script| script.settle())
     .reaches("message_relayed", &[EVENTUAL_DELIVERY, SENDS_MISSING])
 }
 
@@ -175,7 +175,7 @@ fn logs() -> Preset {
     )
     .full(&[("events", 1)])
     .after("the search begins when c has two messages of a, and the first one is on its way to b", |script| {
-        connect(script);
+        script.settle();
         play(script, &[write(A), Link(A, B, Request), write(A), Link(A, C, Exchange)]);
     })
     .reaches("log_drained", &[KEEPS_MISSING, TRACKS_PEERS])
@@ -198,13 +198,15 @@ fn backlogs() -> Preset {
     )
     .full(&[("calls", 4)])
     .after(
-        "the search begins when all nodes have one mail, and b has since replaced it twice",
+        "the search begins when all nodes have one mail, b has since replaced it twice, and its reply to c is in flight",
         |script| {
             share_one_message(script);
             play(script, &[write(B), write(B)]);
+            play(script, &[Link(C, B, Request), Link(C, B, DeliverRequest)]);
         },
     )
     .reaches("backlog_overflowed", &[KEEPS_MISSING])
+    .reaches("queue_overflowed", &[BOUNDED_TRANSFERS])
     .reaches("snapshots_joined", &[MATCHES_OR_SET])
     .reaches("journal_outgrown", &[BOUNDED_FILES])
 }
@@ -338,8 +340,9 @@ fn transfers() -> Preset {
         &[("events", 2), ("window_bytes", 64), ("max_window_bytes", 90), ("preemptions", 1)],
     )
     .full(&[("events", 3)])
-    .after("the search begins when b lacks two messages of a", |script| {
-        connect(script);
+    .after("the search begins when b lacks two messages of a, after a fixed sample of other releases' messages, extreme clocks, invalid groups and envelopes", |script| {
+        script.take(Host(A, HostStep::TryRareInputs));
+        script.settle();
         play(script, &[write(A), write(A)]);
     })
     .only("the disks have no faults", spares_disks)
@@ -372,7 +375,7 @@ fn pieces() -> Preset {
     )
     .full(&[("disconnects", 1)])
     .after("the search begins when a connection has broken during the third piece of five messages", |script| {
-        connect(script);
+        script.settle();
         play(script, &[write(A); 5]);
         play(script, &[Link(A, B, Request)]);
         for _ in 0..2 {
@@ -391,7 +394,7 @@ fn rejoins() -> Preset {
     )
     .full(&[("preemptions", 2)])
     .after("the search begins when b has lost its disk and reaches only a, where a message of c waits for one of d", |script| {
-        connect(script);
+        script.settle();
         play(script, &[write(C), write(D)]);
         script.settle();
         play(script, &[Host(B, Crash), Host(B, LoseDisk), Host(B, Start)]);
@@ -412,7 +415,7 @@ fn restores() -> Preset {
     )
     .full(&[("calls", 2)])
     .after("the search begins when a is restored from the time when only c had the first of its two messages, and b had not yet written", |script| {
-        connect(script);
+        script.settle();
         play(script, &[write(A), Link(A, C, Exchange), Host(A, Backup), write(A)]);
         let of_other_user = Element { mailbox: 2, tag: 0 };
         play(script, &[Host(B, HostStep::CallOn(Operation::Create, of_other_user))]);
@@ -563,12 +566,8 @@ const fn write(host: usize) -> Action {
     Host(host, HostStep::CallOn(Operation::Send, Element::FIRST))
 }
 
-fn connect(script: &mut Script<'_>) {
-    script.settle();
-}
-
 fn share_one_message(script: &mut Script<'_>) {
-    connect(script);
+    script.settle();
     play(script, &[write(A)]);
     script.settle();
 }

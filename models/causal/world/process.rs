@@ -258,11 +258,13 @@ impl Process {
         ledger: &mut Ledger,
         operation: Operation,
         element: Element,
+        witnessed: &mut Witnessed,
     ) -> Result<Outcome, Violation> {
         let me = self.replica().settings().me;
         let incarnation = self.replica().incarnation();
         let past = self.expected.delivered;
         let mut call = call_after(ledger, past, operation, element);
+        let queued = Vec::from_iter(self.driver.transfers.queued_bytes());
         let result = self.step(|driver, environment| driver.submit(&call.request, environment))?;
         let error = result.as_ref().err();
         if let Some(error) = error {
@@ -284,6 +286,14 @@ impl Process {
         let Ok((Some(commit), submitted)) = result else {
             return Ok(Outcome::default());
         };
+        for (before, after) in iter::zip(queued, self.driver.transfers.queued_bytes()) {
+            require!(
+                BOUNDED_TRANSFERS,
+                before <= self.backlog || after == before,
+                "a queue grows from {before} to {after} bytes, although it exceeds its limit (spec 6.12)"
+            );
+            witnessed.record("queue_overflowed", before > self.backlog);
+        }
         let stamp = ledger.next_stamp(me, incarnation, past);
         self.stamp(&mut call.payload, me, &stamp);
         let record = commit
@@ -646,12 +656,18 @@ impl Process {
                 0
             },
         };
-        Packet::new(sent, kind, change)
+        Ok(Packet {
+            wire: sent.to_bytes(),
+            part: self.driver.transfers.part_of(&sent).cloned(),
+            sent,
+            kind,
+            change,
+        })
     }
 }
 
-/// Returns the messages of an update, which may repeat some.
-fn messages_in(ledger: &Ledger, update: &Update) -> Result<Messages, Violation> {
+/// Returns the messages of an update, which may repeat some (spec 10).
+pub(super) fn messages_in(ledger: &Ledger, update: &Update) -> Result<Messages, Violation> {
     update.messages().iter().try_fold(0, |all, record| {
         Ok(all | ledger.identify(Messages::MAX, &mut iter::once(record))?)
     })

@@ -69,7 +69,7 @@ pub(super) const BOUNDED_TRANSFERS: Requirement = Requirement {
     ids: "",
     statement: comparison!(
         "A piece fits its window, which follows the round trips. Writes during a transfer cost no further snapshot, \
-                and the transfers of a silent peer are discarded."
+                until their queue is full and stops growing. The transfers of a silent peer are discarded."
     ),
 };
 pub(super) const NO_POISON: Requirement = Requirement {
@@ -179,6 +179,10 @@ pub(super) const RARE_WITNESSES: &[(&str, &str)] = &[
     (
         "long_queue_released",
         "More than 32 messages waited, which takes another data structure, and all were released.",
+    ),
+    (
+        "queue_overflowed",
+        "A message was written while the queue behind a snapshot exceeded its limit.",
     ),
     (
         "repair_stuck",

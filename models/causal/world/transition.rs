@@ -177,7 +177,7 @@ impl Cluster {
             }
             HostStep::CallOn(operation, element) => {
                 let outcome = self.run(number, |host, ledger| {
-                    host.running().submit(ledger, operation, element)
+                    host.running().submit(ledger, operation, element, witnessed)
                 })?;
                 self.commit(number, &outcome, witnessed)?;
                 if self.is_observed && self.process(number).is_some() {
@@ -257,6 +257,7 @@ impl Cluster {
                 }
                 check_lost_files(&self.ledger, host.disk(), &host.settings)?;
             }
+            HostStep::TryRareInputs => limits::check_rare_inputs()?,
             HostStep::LoseDisk => host.idle_disk = Shared::default(),
             HostStep::Backup => host.backup = Some(Shared::new(host.disk().copy())),
             HostStep::Restore => host.idle_disk = host.backup.clone().unwrap_or_default(),
@@ -350,7 +351,6 @@ impl Cluster {
                 let host = self.host(to);
                 limits::check_malformed(host.running().replica(), &in_flight().wire)?;
                 limits::check_packet(&host.running().driver, in_flight())?;
-                limits::check_rare_inputs()?;
                 witnessed.record("update_rejected", true);
             }
             LinkStep::Duplicate => {
@@ -724,7 +724,9 @@ fn report_step(host: usize, step: HostStep) {
     match step {
         CallOn(..) | Expire => story::event(MarkKind::Local, &host),
         Backup => story::event(MarkKind::Write, &OPERATOR),
-        Clone | ScanCopies | ScanAllCopies => story::event(MarkKind::Local, &OPERATOR),
+        Clone | ScanCopies | ScanAllCopies | TryRareInputs => {
+            story::event(MarkKind::Local, &OPERATOR)
+        }
         FailSync | FailOperation | FailAfter(_) | FailEnvironment => {
             story::event(MarkKind::Fault, &host);
         }

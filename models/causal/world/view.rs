@@ -83,7 +83,7 @@ pub(super) fn events(cluster: &Cluster, action: Action, events: &mut Events) {
         Clone => &[Event::Copy],
         Die => &[Event::Death],
         Backup => return events.arm(Event::Restore),
-        Expire | Checkpoint | Start | ScanCopies | ScanAllCopies => &[],
+        Expire | Checkpoint | Start | ScanCopies | ScanAllCopies | TryRareInputs => &[],
     };
     for event in occurred {
         if host == CLONE {

@@ -8,7 +8,7 @@
 //! Assumption: two parts with the same 64-bit digest are equal. Nothing here is durable, and safety depends on none of
 //! it, because a replica accepts any of its peer's messages and snapshots at any time.
 //!
-//! Models: `causal/transfers`, `causal/pieces`, `causal/snapshots`, `causal/rejoins`, `causal/walks`.
+//! Models: `causal/transfers`, `causal/pieces`, `causal/snapshots`, `causal/rejoins`, `causal/backlogs`, `causal/walks`.
 
 mod connection;
 mod inbox;
@@ -116,6 +116,20 @@ impl Transfers {
         for channel in &mut self.channels {
             channel.is_pushing &= channel.peer != peer;
         }
+    }
+
+    /// Returns the encoded part of which a packet that was just made has a piece, so that a model can name it.
+    #[doc(hidden)]
+    pub fn part_of(&self, packet: &Packet) -> Option<&Bytes> {
+        let mut channels = self.channels.iter();
+        channels.find_map(|channel| channel.outbox.part_with(packet.trailer.digest))
+    }
+
+    /// Returns the size of the messages in each queue, so that a model can check their limit.
+    #[doc(hidden)]
+    pub fn queued_bytes(&self) -> impl Iterator<Item = usize> {
+        let channels = self.channels.iter();
+        channels.map(|channel| channel.outbox.queue().iter().map(Bytes::len).sum())
     }
 
     /// Returns whether a transfer to `peer` is unfinished.

@@ -159,4 +159,13 @@ impl Outbox {
         ours.offset = start as u64;
         ours.piece = part.bytes.slice(start..end);
     }
+
+    pub(super) fn part_with(&self, digest: u64) -> Option<&Bytes> {
+        let part = self.part.as_ref()?;
+        (part.digest == digest).then_some(&part.bytes)
+    }
+
+    pub(super) const fn queue(&self) -> &VecDeque<Bytes> {
+        &self.queue
+    }
 }
