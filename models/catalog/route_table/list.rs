@@ -11,9 +11,6 @@ use crate::oracle::{contains, route_flaw};
 pub(super) type Key = &'static [u8];
 pub(super) type KeyRange = (Bound<Key>, Bound<Key>);
 
-/// A change may be refused once so few ids are left, because a table need not use every id.
-const FEW_IDS: u64 = 8;
-
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Change {
     Insert(KeyRange, u64),
@@ -137,10 +134,9 @@ impl List {
                 let is_named = |route: &&Route| [&**left, &**right].contains(route);
                 owns(left, &right.start) && self.overlapping(range).iter().any(is_named)
             }
-            (
-                Insert(..) | Split(_) | Merge(_),
-                Invalid(Error::RouteIdOverflow | Error::SplitRouteIdOverflow),
-            ) => u64::MAX - self.largest_id < FEW_IDS,
+            (Insert(..) | Merge(_), Invalid(Error::RouteIdOverflow)) => self.largest_id == u64::MAX,
+            // An id must remain after those of both halves (spec 7, step 6).
+            (Split(_), Invalid(Error::SplitRouteIdOverflow)) => u64::MAX - self.largest_id < 3,
             (Insert(range, group), Invalid(error)) => {
                 route_flaw(&route_of(range, 1, group)) == Some(error.code())
             }

@@ -5,7 +5,6 @@ mod list;
 mod tables;
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
-use std::sync::OnceLock;
 
 use concord_catalog::{Route, RouteState, RouteTable};
 use concord_checker::registry::Precompiled;
@@ -150,7 +149,7 @@ impl Pair for Caller {
     ];
     const STEPS: u8 = 3;
     const RESTRICTIONS: &[&str] = &[
-        "the calls use six keys, except that a table of thousands of routes shrinks and grows in three orders",
+        "the calls use six keys, and a table of thousands of routes only shrinks and grows in a fixed sample of three orders",
         "only the last change of a small table has any group, state and kind of range",
     ];
 
@@ -243,12 +242,7 @@ impl Pair for Caller {
             Action::Remove(name) => tables.change(Change::Remove(keys.get(name))),
             Action::Query => tables.query(&keys.named()),
             Action::TryArguments => story::untold(|| tables.try_arguments(&keys.named())),
-            Action::ShrinkAndGrow(order) => {
-                // The checker repeats its early steps many times, and this long one depends on no state.
-                static RESULTS: [OnceLock<Comparison>; 3] = [const { OnceLock::new() }; 3];
-                let run = || story::untold(|| shrink_and_grow(order));
-                RESULTS[order as usize].get_or_init(run).clone()
-            }
+            Action::ShrinkAndGrow(order) => story::untold(|| shrink_and_grow(order)),
         }?;
         self.tables.compare_routes()?;
         self.tables.compare_keys(&keys.named())

@@ -135,6 +135,8 @@ impl Cluster {
         if let Ok(Some(_)) = self.core.store().latest_commit_ts(&numbered(b"z", 0)) {
             return Ok(());
         }
+        // Only a read at timestamp 0 can show whether a compaction drops versions, because it is not guarded (spec 5.2).
+        self.put(Record::number(numbered(b"z", 0), 0), 0)?;
         let batch = (0..30).map(|at| Record::tombstone(numbered(b"z", at)));
         self.apply(batch.collect(), 0, self.next_ts())
     }
@@ -152,9 +154,9 @@ impl Cluster {
     }
 
     pub(super) fn compact_to(&mut self, min_ts: u64) -> Checked {
-        let store = &mut self.catalog.store;
-        store.retained_ts = store.retained_ts.max(min_ts);
+        self.catalog.store.compact(min_ts);
         self.call_store(StoreCall::Compact { min_ts }, Ok(()))?;
+        self.check_records(0)?;
         self.check_records(self.catalog.store.retained_ts)
     }
 
@@ -267,15 +269,15 @@ impl Cluster {
     }
 
     /// Writes the records of a split that the store's summary must not trust: it either commits at the last timestamp, or
-    /// gives a half the id of the last route.
+    /// gives a half the largest id in use.
     pub(super) fn imitate_split(
         &mut self,
         parent: &Route,
         key: Bytes,
         is_backdated: bool,
     ) -> Checked {
-        let (left, ts) = match self.table.routes.last() {
-            Some(last) if !is_backdated => (last.id, self.next_ts()),
+        let (left, ts) = match self.table.routes.iter().map(|route| route.id).max() {
+            Some(largest) if !is_backdated => (largest, self.next_ts()),
             _ => (self.next_id, self.core_ts()),
         };
         let halves = children(parent, [left, self.next_id + 1], key);

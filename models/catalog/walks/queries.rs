@@ -1,12 +1,13 @@
 //! Compares the contents of the store and the engines, and their answers to queries, with the reference.
 
 use bytes::Bytes;
+use concord_catalog::codec::encode_delta;
 use concord_catalog::delta::{Change, ChangeKind, Delta};
 use concord_catalog::durable::{self, Snapshot};
 use concord_catalog::index::Index;
 use concord_catalog::machine::StateLayout as _;
 use concord_catalog::store::{KeyRange, Pair};
-use concord_catalog::{Engine, Error, Store as _};
+use concord_catalog::{Engine, Error, Level, Settings, Store as _};
 use concord_checker::cluster::letter;
 use concord_model_harness::world::require;
 
@@ -19,7 +20,8 @@ use super::properties::{
 };
 use super::reference::Outcome;
 use super::reference::catalog::{difference, find};
-use super::reference::engine::{HISTORY, PlainEngine, STALE};
+use super::reference::engine::{HISTORY, PlainEngine, STALE, validate_delta};
+use super::reference::records::delta_record;
 use crate::display;
 use crate::oracle::{contains, is_disjoint, is_engine_disjoint, owner, owner_in};
 
@@ -340,6 +342,13 @@ impl Cluster {
                 _ => {}
             }
             compare!(
+                STORE_MATCHES,
+                coded(encode_delta(&delta, &Settings::strict(Level::Two))).map(Vec::from),
+                validate_delta(&delta).map(|()| delta_record(&delta)),
+                "the record of {}",
+                display::delta(&delta)
+            );
+            compare!(
                 ENGINE_MATCHES,
                 coded(engine.apply_delta(&delta)),
                 plain.apply_delta(&delta),
@@ -382,10 +391,20 @@ impl Cluster {
             (plain.routes.iter_mut().zip(loads)).for_each(|(route, load)| route.load = load);
         }
         let key = random.key(&table.routes);
+        let mut copy = engine.clone();
+        let has_split = copy.access_begin(&key).is_some() && copy.access_finish(&key);
+        let count = plain.routes.len();
         engine.record_access(&key);
         if plain.count_access(&key) {
             plain.split_if_hot(&key);
         }
+        let has_grown = plain.routes.len() > count;
+        compare!(
+            ENGINE_MATCHES,
+            has_split,
+            has_grown,
+            "the report of a split"
+        );
         compare_engines(node, &engine, &plain)
     }
 }
@@ -443,26 +462,13 @@ fn query_history(
             "the table of version {version}"
         );
         let group_of = |key: &[u8]| table.map(|routes| owner(routes, key).map(|route| route.group));
-        for key in keys {
+        let starts = table.into_iter().flatten().map(|route| &route.start);
+        for key in keys.iter().chain(starts) {
             compare!(
                 HISTORY_MATCHES,
                 engine.owner_at(version, key),
                 group_of(key),
                 "the group of {key:?} at version {version}"
-            );
-        }
-        // A registered route is not validated, and may be empty.
-        for route in table
-            .unwrap_or_default()
-            .iter()
-            .filter(|route| route.id != 0)
-        {
-            compare!(
-                HISTORY_MATCHES,
-                engine.owner_at(version, &route.start),
-                Some(Some(route.group)),
-                "the group of {:?} at version {version}",
-                route.start
             );
         }
         let written = &keys[random.below(3)..][..random.below(4)];

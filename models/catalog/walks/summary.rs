@@ -21,9 +21,11 @@ impl Cluster {
         let store = self.core.store();
         let level = self.config.settings.level;
         let now = self.catalog.store.last_ts;
-        let Ok(Some(info)) =
-            store.table_info(level, now, self.known.as_ref().map(|known| &known.id))
-        else {
+        let info_at = |ts, known: &Option<KnownTable>| {
+            let from = known.as_ref().map(|known| &known.id);
+            store.table_info(level, ts, from).ok().flatten()
+        };
+        let Some(info) = info_at(now, &self.known) else {
             return Ok(());
         };
         if !is_readable {
@@ -32,46 +34,42 @@ impl Cluster {
                 self.catalog.routes(now).is_ok(),
                 "the summary overlooks an invalid route record"
             );
-        } else if let (Some(known), Some(splits)) = (&self.known, info.splits) {
-            let mut routes = known.routes.clone();
-            for halves in &splits {
-                let [left, right] = &**halves;
-                compare!(
-                    STORE_MATCHES,
-                    left.end.as_ref(),
-                    Some(&right.start),
-                    "the end of a summarized left half"
-                );
-                routes.retain(|route| Some(route.id) != left.parent);
-                routes.extend_from_slice(&halves[..]);
-            }
-            sort(&mut routes);
+            return Ok(());
+        }
+        let splits = info.splits.or_else(|| {
+            // A summary is most likely wrong about the future and the past, so prefer those ids if it issues them.
+            let mut times = [1, -2, -1, 0].into_iter();
+            self.known = times.find_map(|offset| {
+                let ts = now.saturating_add_signed(offset);
+                let id = info_at(ts, &None)?.id;
+                let routes = self.catalog.routes(ts).ok()?;
+                Some(KnownTable { id, routes })
+            });
+            info_at(now, &self.known)?.splits
+        });
+        let (Some(known), Some(splits)) = (&self.known, splits) else {
+            return Ok(());
+        };
+        let mut routes = known.routes.clone();
+        for halves in &splits {
+            let [left, right] = &**halves;
             compare!(
                 STORE_MATCHES,
-                routes,
-                self.table.routes,
-                "the table after the summarized splits"
+                left.end.as_ref(),
+                Some(&right.start),
+                "the end of a summarized left half"
             );
-            self.witnessed.record("splits_summarized", splits.len() > 1);
-        } else {
-            // A summary is most likely wrong about the future and the past, so prefer those ids if it issues them.
-            for ts in [
-                now.saturating_add(1),
-                now.saturating_sub(2),
-                now.saturating_sub(1),
-                now,
-            ] {
-                if let Ok(Some(info)) = store.table_info(level, ts, None)
-                    && let Ok(routes) = self.catalog.routes(ts)
-                {
-                    self.known = Some(KnownTable {
-                        id: info.id,
-                        routes,
-                    });
-                    break;
-                }
-            }
+            routes.retain(|route| Some(route.id) != left.parent);
+            routes.extend_from_slice(&halves[..]);
         }
+        sort(&mut routes);
+        compare!(
+            STORE_MATCHES,
+            routes,
+            self.table.routes,
+            "the table after the summarized splits"
+        );
+        self.witnessed.record("splits_summarized", splits.len() > 1);
         Ok(())
     }
 }

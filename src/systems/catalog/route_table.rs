@@ -161,7 +161,7 @@ impl RouteTable {
     /// They have the group and the state of the old route, and its id as their parent.
     ///
     /// # Errors
-    /// If no route owns `key`, if its route starts there already, or if no id is left. Nothing changes.
+    /// If no route owns `key`, if its route starts there already, or if fewer than 3 ids are left. Nothing changes.
     pub fn split(&mut self, key: impl AsRef<[u8]>) -> Result<[&Route; 2], TableError> {
         let key = key.as_ref();
         let parent = owner_mut(&mut self.parts, key)?;

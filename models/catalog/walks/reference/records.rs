@@ -47,10 +47,7 @@ pub(crate) fn number_record(number: u64) -> Vec<u8> {
 }
 
 fn eight(number: u64) -> Vec<u8> {
-    (0..8)
-        .rev()
-        .map(|place| (number >> (8 * place)) as u8)
-        .collect()
+    number.to_be_bytes().into()
 }
 
 fn counted(bytes: &[u8]) -> Vec<u8> {

@@ -91,7 +91,6 @@ impl Record {
     }
 }
 
-/// A store that drops nothing: a compaction only makes it refuse older reads.
 #[derive(Clone, Default)]
 pub(crate) struct PlainStore {
     /// The records of each key with their timestamps, in ascending order.
@@ -137,6 +136,14 @@ impl PlainStore {
         let versions = self.versions.entry(record.key.clone()).or_default();
         let at = versions.partition_point(|(written, _)| *written <= ts);
         versions.insert(at, (ts, record));
+    }
+
+    pub(crate) fn compact(&mut self, min_ts: u64) {
+        self.retained_ts = self.retained_ts.max(min_ts);
+        for versions in self.versions.values_mut() {
+            let oldest = versions.iter().rposition(|(ts, _)| *ts <= min_ts);
+            versions.drain(..oldest.unwrap_or(0));
+        }
     }
 
     pub(crate) fn commit(

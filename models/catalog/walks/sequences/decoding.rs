@@ -46,6 +46,15 @@ pub(super) fn check_decoders(route: &Route, settings: &Settings) -> Checked {
     let changes = vec![Change::delete(route.id + 1), Change::upsert(route.clone())];
     let record = delta_record(&Delta::new(1, changes));
     let route_codec = record.len() - route_record(route, 2).len();
+    // An excess number of changes is refused before the first route is read (spec 13.2).
+    let room = (record.len() - 25) / 17;
+    for (count, code) in [(room, INVALID_ROUTE), (room + 1, INVALID_DELTA)] {
+        let mut raw = record.clone();
+        raw[24] = count as u8;
+        raw[route_codec] = 0;
+        let error = coded(decode_delta(&raw, settings)).err();
+        compare!(STORE_MATCHES, error, Some(code), "the error of {raw:?}");
+    }
     check(&record, INVALID_DELTA, &|raw| {
         let delta = coded(decode_delta(raw, settings))?;
         // A route of a later codec version is read as one of version 2.

@@ -228,6 +228,7 @@ impl World for Sequence {
         "the store is in memory, and each of its calls is atomic",
         "two nodes start in one of several prepared situations, and then make up to seven calls from lists chosen for it",
         "the queries that check the result of each call use only a sample of the keys and timestamps",
+        "the decoders get only a fixed sample of damaged records",
     ];
 
     fn kind(op: &Op) -> &'static str {

@@ -511,6 +511,13 @@ pub(super) const SCENES: &[Scene] = &[
         menus: &[bootstraps, bootstraps],
         ..SMALL
     },
+    Scene {
+        text: "a store with a summary, for foreign writes that may be dated before a move",
+        hazards: Hazards::All,
+        warm_up: &[Run(B, Split(LAST)), Run(B, Move(0))],
+        menus: &[foreign_writes],
+        ..SUMMARIZED
+    },
 ];
 
 fn edits() -> Vec<Op> {

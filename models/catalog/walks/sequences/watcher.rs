@@ -207,7 +207,7 @@ impl Watcher {
         Ok(())
     }
 
-    /// Returns whether the engine has left a hot route alone, and [`Accessor::record`] allows that.
+    /// Returns whether the engine has left a hot route alone, and spec 14.4 allows that.
     fn is_late(&self, key: &[u8]) -> bool {
         let threshold = self.plain.threshold;
         let load = self.engine.lookup(key).map(|found| found.load());
