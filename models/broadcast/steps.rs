@@ -124,12 +124,10 @@ impl Reference {
     }
 
     fn wake(&mut self) {
-        for label in self
-            .threads
-            .iter_mut()
-            .filter(|label| **label == Label::Parked)
-        {
-            *label = Label::N1 { signalled: false };
+        for label in &mut self.threads {
+            if *label == Label::Parked {
+                *label = Label::N1 { signalled: false };
+            }
         }
     }
 
@@ -452,6 +450,9 @@ impl Pair for Steps {
             channel.is_ordinary(),
             flags == [false; 3]
         );
+        let mut copy = channel.clone();
+        let is_refused = copy.receive_batch(&mut vec![0]).is_none() && copy == *channel;
+        compare!("whether a batch is refused", is_refused, flags[0]);
         for (call, label) in (0..THREADS).zip(reference.threads) {
             let waits = matches!(label, Label::Idle | Label::Parked) || reference.is_blocked(label);
             compare!(

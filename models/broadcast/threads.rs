@@ -261,7 +261,14 @@ impl Threads {
         {
             outputs.extend(drop_with_room(&mut process.core, call));
         }
+        let is_new = matches!(
+            input,
+            Input::Receive { .. } | Input::Next { .. } | Input::Broadcast { .. }
+        );
         process.core.apply(input, &mut outputs);
+        // The search would otherwise end at once, and every invariant would hold vacuously.
+        let is_lost = is_new && process.core.call(thread.into()).is_none();
+        assert!(!is_lost, "the core ignores a new call");
         if story::is_told() {
             let channels = [last.channel(), process.core.channel()];
             narration::report(self.name(thread), channels, &outputs);

@@ -144,7 +144,7 @@ impl World for Process {
             "locked": channel.is_locked(),
         });
         for thread in 0..self.threads.len() as CallId {
-            state[format!("thread {thread}")] = self.position(thread).into();
+            state[format!("thread {thread}")] = narration::position(self.core.call(thread)).into();
         }
         state
     }
@@ -296,7 +296,7 @@ impl Process {
             Step::Withdraw => Input::Withdraw { call },
             Step::Lose(count) => {
                 let count = count.into();
-                self.queue.lose(count);
+                self.queue.lost += count;
                 Input::Lost { count }
             }
             Step::Cancel => Input::Cancel,
@@ -473,8 +473,10 @@ impl Process {
                     let ready = self.ready_cases(thread);
                     let offered = self.core.choices(thread);
                     let is_allowed = if next.is_parked() {
-                        // A message need wake only one call (section 3).
-                        ready.is_empty() || ready.only() == Some(Choice::Data) && self.next_runs()
+                        // Each message need wake only one call (section 3).
+                        ready.is_empty()
+                            || ready.only() == Some(Choice::Data)
+                                && self.takers() >= self.queue.messages.len()
                     } else {
                         // A call may prefer some of the ready cases (BRC-6).
                         offered.iter().all(|choice| ready.contains(choice))
@@ -503,10 +505,10 @@ impl Process {
         Ok(())
     }
 
-    /// Returns whether some Next call is not parked.
-    fn next_runs(&self) -> bool {
-        let mut calls = self.core.calls();
-        calls.any(|(_, call)| matches!(call, Call::Next(next, _) if !next.is_parked()))
+    /// Returns the number of Next calls that are not parked.
+    fn takers(&self) -> usize {
+        let runs = |call: &Call<u32>| matches!(call, Call::Next(next, _) if !next.is_parked());
+        self.core.calls().filter(|(_, call)| runs(call)).count()
     }
 
     fn ready_cases(&self, thread: CallId) -> Choices {
@@ -527,16 +529,11 @@ impl Process {
                 _ => {
                     return Err(format!(
                         "thread {thread} never returns, but stays {}",
-                        self.position(thread)
+                        narration::position(self.core.call(thread))
                     ));
                 }
             }
         }
         Ok(())
-    }
-
-    /// Describes the next step of a thread.
-    fn position(&self, thread: CallId) -> String {
-        narration::position(self.core.call(thread))
     }
 }

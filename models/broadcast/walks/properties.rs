@@ -31,8 +31,8 @@ pub(super) const ORDERLY_SHUTDOWN: Requirement = Requirement {
 pub(super) const SELECTS_READY_CASE: Requirement = Requirement {
     name: "selects_ready_case",
     ids: "BRC-L2 BRC-L4",
-    statement: "A Next call takes only a ready case. It is parked only without one, or while another Next call can take \
-                the message. It stops only for its own signal or the end of the stream.",
+    statement: "A Next call takes only a ready case. It is parked only without one, or while each message has another Next \
+                call to take it. It stops only for its own signal or the end of the stream.",
 };
 pub(super) const PUBLISHES_ONCE: Requirement = Requirement {
     name: "publishes_once",

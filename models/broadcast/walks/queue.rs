@@ -44,10 +44,6 @@ impl Queue {
         Ok(())
     }
 
-    pub(super) const fn lose(&mut self, count: u64) {
-        self.lost += count;
-    }
-
     pub(super) fn drop_oldest(&mut self, dropped: u32) -> Result<(), Violation> {
         require!(
             MATCHES_QUEUE,
