@@ -480,7 +480,7 @@ fn clones() -> Preset {
     Preset::new(
         "pullsync/clones",
         "Checks the current core while b connects to a and to a clone of a, which give the same IDs to different chunks.",
-        &[("clones", 1), ("events", 1), ("preemptions", 1)],
+        &[("chunks", 12), ("clones", 1), ("events", 1), ("preemptions", 1)],
     )
     .full(&[("events", 2)])
     .after(
@@ -488,7 +488,7 @@ fn clones() -> Preset {
         |script| {
             set_depth(script, 2);
             fill(script);
-            script.take(At(third(script), Call::Upload(4)));
+            script.take(At(third(script), Call::Upload(8)));
         },
     )
     .only("the only calls and faults are uploads, broken connections, crashes of a, and short epochs of c", |_, action| {
