@@ -207,6 +207,7 @@ fn injected_failure_occurs_once_and_changes_nothing() {
 enum Act {
     Put(Mode, Vec<Chunk<Small>>),
     Delete(u8),
+    Evict(u8),
     Set(u8, u8, u64),
     Remove(u8, u8),
     Reset(Option<u8>, Option<u8>),
@@ -232,7 +233,8 @@ fn some_act() -> impl Strategy<Value = Act> {
     let chunks = prop::collection::vec(some_chunk(), 0..4);
     prop_oneof![
         6 => (mode, chunks).prop_map(|(mode, chunks)| Act::Put(mode, chunks)),
-        3 => some_address().prop_map(Act::Delete),
+        2 => some_address().prop_map(Act::Delete),
+        2 => some_address().prop_map(Act::Evict),
         2 => (7u8..9, 0u8..20, 1u64..3).prop_map(|(peer, bin, start)| Act::Set(peer, bin, start)),
         1 => (7u8..9, 0u8..20).prop_map(|(peer, bin)| Act::Remove(peer, bin)),
         1 => (prop::option::of(7u8..9), prop::option::of(0u8..20))
@@ -248,6 +250,7 @@ struct Slow {
     assigned: BTreeMap<u8, Vec<u8>>,
     held: BTreeMap<u8, Chunk<Small>>,
     numbers: BTreeMap<u8, u64>,
+    uploads: Vec<u8>,
     sets: BTreeMap<(u8, u8), u64>,
 }
 
@@ -321,12 +324,20 @@ fn agrees_with_the_definition(acts: &[Act]) -> (Disk<Small>, Slow) {
                         }));
                     }
                     assert_eq!(placed, expected);
+                    if mode == Mode::Upload {
+                        slow.uploads.extend(chunks.iter().map(|it| it.address));
+                    }
                 }
             }
-            Act::Delete(address) => {
+            Act::Delete(address) | Act::Evict(address) => {
                 let existed = slow.held.remove(&address).is_some();
                 slow.numbers.remove(&address);
-                assert_eq!(recorder.act(|to| to.delete(&address)).0, Ok(existed));
+                slow.uploads.retain(|upload| *upload != address);
+                let (removed, _) = recorder.act(|to| match act {
+                    Act::Delete(_) => to.delete(&address),
+                    _ => to.evict(&address),
+                });
+                assert_eq!(removed, Ok(existed));
             }
             Act::Set(peer, bin, start) => {
                 let set = IntervalSet::new(start);
@@ -356,6 +367,10 @@ fn agrees_with_the_definition(acts: &[Act]) -> (Disk<Small>, Slow) {
         }
         for address in 0x10..0x25 {
             assert_eq!(disk.has(&address), Ok(slow.numbers.contains_key(&address)));
+            assert_eq!(
+                disk.is_upload(&address),
+                Ok(slow.uploads.contains(&address))
+            );
             assert_eq!(
                 disk.chunk(&address).unwrap().as_ref(),
                 slow.held.get(&address)
