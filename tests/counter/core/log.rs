@@ -159,6 +159,18 @@ fn area_moves_only_if_the_database_reaches_into_it() {
 }
 
 #[test]
+fn long_move_syncs_after_every_3_mib_and_keeps_the_records() {
+    let (mut wal, mut file) = new_log();
+    let payload = vec![7; 3 << 20];
+    let Ok(()) = wal.append(&mut file, &payload);
+    file.syncs = 0;
+    let Ok(()) = wal.resize_database(&mut file, 20_480);
+    // A short move takes five.
+    assert_eq!(file.syncs, 6);
+    assert!(recover(&file, 0).unfolded().eq([&payload[..]]));
+}
+
+#[test]
 fn records_that_are_appended_during_a_move_are_found_from_either_anchor() {
     let (mut wal, mut file) = new_log();
     let payloads = [b"one", b"two", b"six", b"ten"];

@@ -30,13 +30,9 @@ use crate::{DataKey, Direction, path};
 
 const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
 
-/// The maximum number of counters that are evicted together, unless they free too little. A batch shares one insertion
-/// into the table.
-const EVICTED_TOGETHER: usize = 4096;
-
-/// The maximum number of counters that one eviction spares because they were used. Without it, the hand could go round
-/// the whole cache three times.
-const MAX_SPARED: usize = 8 * EVICTED_TOGETHER;
+/// The maximum number of counters that one eviction spares because they were used, for each that a batch may evict.
+/// Without it, the hand could go round the whole cache three times.
+const SPARED_PER_EVICTED: usize = 8;
 
 /// The number of peers' versions for each counter, for which a cache that has heard of peers takes fewer counters.
 const RESERVED_VERSIONS: usize = 2;
@@ -90,6 +86,8 @@ pub struct Cache {
     total_counters: u64,
     /// The total length of the paths at which a [list](Cache::list) is full.
     max_listed_bytes: usize,
+    /// The maximum size of a batch of evictions.
+    evicted_together: usize,
 }
 
 /// A counter with amounts that await a commit, by direction.
@@ -140,7 +138,12 @@ impl Cache {
             writer: config.writer(),
             capacity,
             slots: Slots::new(seed, config.thresholds.migrated_together),
-            peer_versions: PeerVersions::new(seed as u64, capacity.counters, capacity.bytes),
+            peer_versions: PeerVersions::new(
+                seed as u64,
+                capacity.counters,
+                capacity.bytes,
+                config.thresholds.versions_per_counter,
+            ),
             is_forked: false,
             hand: 0,
             staged: Vec::new(),
@@ -151,6 +154,7 @@ impl Cache {
             uncached: None,
             total_counters: 0,
             max_listed_bytes: config.thresholds.listed_bytes,
+            evicted_together: config.thresholds.evicted_together,
         }
     }
 
@@ -452,11 +456,17 @@ impl Cache {
     /// Continues the sweep until it has published `max_bytes`, or everything.
     pub fn publish(&mut self, max_bytes: usize) -> Published {
         let mut published = Published::default();
+        let first_round = self.sweep.round;
         while self.unpublished_bytes > 0 && published.entries.bytes() < max_bytes {
             if let Some(position) = self.next_unpublished(self.sweep.position) {
                 self.publish_counter(position, &mut published);
                 self.sweep.position = position + 1;
             } else {
+                // If the bitmap lacked a counter, this loop would otherwise hold the lock of the cache forever.
+                assert!(
+                    self.sweep.round == first_round,
+                    "one round publishes every counter"
+                );
                 self.sweep.round += 1;
                 self.sweep.position = 0;
             }
@@ -540,9 +550,10 @@ impl Cache {
         if self.slots.len() - self.staged.len() <= self.slots.len() / 32 {
             return published;
         }
-        let kept = self.slots.len() - EVICTED_TOGETHER.min(self.slots.len() / 16);
+        let kept = self.slots.len() - self.evicted_together.min(self.slots.len() / 16);
+        let max_spared = SPARED_PER_EVICTED * self.evicted_together;
         let mut spared = 0;
-        while ((self.slots.len() > kept && spared < MAX_SPARED) || self.is_full())
+        while ((self.slots.len() > kept && spared < max_spared) || self.is_full())
             && self.slots.len() > self.staged.len()
         {
             let position = self.hand;
@@ -552,7 +563,7 @@ impl Cache {
             if slot.is_free() || slot.staged().is_some() {
                 continue;
             }
-            if slot.age() && spared < MAX_SPARED {
+            if slot.age() && spared < max_spared {
                 spared += 1;
             } else {
                 self.evict_counter(position, &mut published);

@@ -15,9 +15,6 @@ use crate::Direction;
 /// The memory of one version.
 pub(super) const CELL_BYTES: usize = size_of::<Cell>();
 
-/// The maximum number of versions of one counter, which bounds the search for a cell.
-const MAX_LANES: usize = 64;
-
 /// The maximum number of positions whose cells are allocated together, as a power of two.
 const MAX_PAGE_BITS: u32 = 10;
 
@@ -40,7 +37,10 @@ pub(super) struct PeerVersions {
     /// The lanes of each page of positions.
     pages: Vec<Vec<Box<[Cell]>>>,
     page_bits: u32,
+    /// The number of lanes for which there is memory.
     max_lanes: usize,
+    /// The number that `max_lanes` never exceeds.
+    lane_limit: usize,
     /// The number of times that a writer was heard.
     clock: u64,
 }
@@ -75,7 +75,7 @@ fn owner(writer: WriterId, direction: Direction) -> u32 {
 impl PeerVersions {
     /// Creates an empty set for a cache of about this many positions and bytes. It has no room until it is
     /// [limited](Self::limit).
-    pub(super) fn new(seed: u64, positions: usize, bytes: usize) -> Self {
+    pub(super) fn new(seed: u64, positions: usize, bytes: usize, lane_limit: usize) -> Self {
         Self {
             ids: HashMap::with_hasher(FixedState::with_seed(seed)),
             writers: Vec::new(),
@@ -84,6 +84,7 @@ impl PeerVersions {
             pages: Vec::new(),
             page_bits: (positions / 16).max(1).ilog2().min(MAX_PAGE_BITS),
             max_lanes: 0,
+            lane_limit,
             clock: 0,
         }
     }
@@ -129,7 +130,7 @@ impl PeerVersions {
     pub(super) fn limit(&mut self, bytes: usize, positions: usize) {
         let bytes = bytes.saturating_sub(self.list_bytes.saturating_sub(MIN_LIST_BYTES));
         let lane_len = positions.max(1).next_multiple_of(1 << self.page_bits);
-        let max_lanes = (bytes / CELL_BYTES / lane_len).min(MAX_LANES);
+        let max_lanes = (bytes / CELL_BYTES / lane_len).min(self.lane_limit);
         if max_lanes < self.max_lanes {
             for lanes in &mut self.pages {
                 for lane in lanes.drain(max_lanes.min(lanes.len())..) {
@@ -260,6 +261,7 @@ impl Hash for PeerVersions {
             pages,
             page_bits,
             max_lanes,
+            lane_limit: _,
             clock,
         } = self;
         let mut names = vec![""; ids.len()];
@@ -292,7 +294,7 @@ mod tests {
 
     /// Returns versions with pages of two positions and with this many lanes, and four writers.
     fn with_lanes(lanes: usize) -> (PeerVersions, [WriterId; 4]) {
-        let mut versions = PeerVersions::new(7, 32, 0);
+        let mut versions = PeerVersions::new(7, 32, 0, 64);
         versions.limit(lanes * 6 * CELL_BYTES, POSITIONS as usize);
         let writers =
             ["a", "b", "c", "d"].map(|name| versions.writer(name).expect("there is room"));
@@ -355,7 +357,7 @@ mod tests {
 
     #[test]
     fn list_of_writers_is_bounded() {
-        let mut versions = PeerVersions::new(7, 1, 0);
+        let mut versions = PeerVersions::new(7, 1, 0, 64);
         let listed = (0..100).filter_map(|name| versions.writer(&format!("{name:048}")));
         assert_eq!(listed.count(), 8);
         assert_eq!(versions.writer(&format!("{:048}", 3)), Some(WriterId(3)));

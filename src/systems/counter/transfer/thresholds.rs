@@ -23,6 +23,11 @@ pub struct Thresholds {
     pub misses_per_throttle: u32,
     /// The number of counters that each insertion moves to the cache's new index, so that none waits for all of them.
     pub migrated_together: usize,
+    /// The maximum number of counters that are evicted together, unless they free too little. A batch shares one insertion
+    /// into the table.
+    pub evicted_together: usize,
+    /// The maximum number of peers' versions beside one cached counter, which bounds the search for one. It is at most 256.
+    pub versions_per_counter: usize,
     /// The total length of the keys at which a page of cached counters is full.
     pub listed_bytes: usize,
 }
@@ -39,6 +44,8 @@ impl Default for Thresholds {
             prefetch_scans: 64,
             misses_per_throttle: 32,
             migrated_together: 32,
+            evicted_together: 4096,
+            versions_per_counter: 64,
             listed_bytes: listing::MAX_BYTES,
         }
     }
