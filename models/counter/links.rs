@@ -28,6 +28,7 @@ const PEER: Incarnation = 1;
 const ENTRY_BYTES: usize = 8 + size_of::<usize>() + size_of::<Version>();
 /// The number of entries that wait, which is more than a search sends.
 const QUEUED: usize = 400;
+/// An eighth of the 1 KiB of CTR-43, and a sixteenth of its 16 KiB.
 const MIN_WINDOW: usize = 128;
 const INITIAL_WINDOW: usize = 1_024;
 const FAST_WINDOW: usize = 1_100;
@@ -90,8 +91,8 @@ impl Sender {
     fn new() -> Self {
         let mut config = Config::new("a", Generation([1; 16]));
         config.max_pending_bytes = QUEUED * ENTRY_BYTES;
-        config.thresholds.min_window = MIN_WINDOW;
-        config.thresholds.initial_window = INITIAL_WINDOW;
+        config.thresholds.min_window /= 8;
+        config.thresholds.initial_window /= 16;
         config.thresholds.fast_window = FAST_WINDOW;
         let mut replica = Replica::new(config);
         replica.start_sending_slowly(PEER);

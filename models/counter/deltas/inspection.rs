@@ -9,9 +9,8 @@ use concord_counter::{CounterDelta, Direction, Generation, PnCounters, SavedCoun
 use concord_model_harness::lockstep::{Comparison, compare};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::formats::{forms, load, packed_bytes};
 use super::replica::{Replica, check_delta, place_of};
 
 /// A generation that no replica has used.
@@ -20,48 +19,45 @@ const UNUSED: Generation = Generation([0xfe; 16]);
 const SUMMARY_BYTES: usize = 1_200;
 const FEW_WRITERS: usize = 10;
 
+/// Saves a value in the text form and in the packed form of binary formats, and loads each.
+fn reloaded<T: DeserializeOwned>(value: &impl Serialize) -> Result<[T; 2], String> {
+    let packed = bincode::serialize(value).expect("every value has a packed form");
+    Ok([
+        serde_json::from_value(json!(value)).map_err(|error| error.to_string())?,
+        bincode::deserialize(&packed).map_err(|error| error.to_string())?,
+    ])
+}
+
+fn packed_bytes(message: &impl Serialize) -> usize {
+    bincode::serialized_size(message).expect("every value has a packed form") as usize
+}
+
 /// Requires that a message survives each format, and that it is refused if it is invalid.
 fn check_forms<T>(subject: &str, message: &T) -> Comparison
 where
     T: Serialize + DeserializeOwned + PartialEq + Debug,
 {
-    let forms = forms(message);
-    let text = &forms[0];
-    // These replace a part of the text form by an empty list, an impossible prefix, or a copy of its neighbor.
+    let text = json!(message);
+    // These replace a part of the text form by an impossible value, or by a copy of its neighbor.
     let flaws = [
+        ("/0/writer", Some(&json!("a/b/0"))),
         ("/0/entries", Some(&json!([]))),
         ("/0/prefix", Some(&json!(1))),
         ("/0/covers/first/until", Some(&json!(1))),
         ("/0/entries/1", text.pointer("/0/entries/0")),
         ("/0/ranges/1", text.pointer("/0/ranges/0")),
+        ("/1", text.pointer("/0")),
     ];
     for (pointer, replacement) in flaws {
         let mut flawed = text.clone();
         if let Some((part, replacement)) = flawed.pointer_mut(pointer).zip(replacement) {
             part.clone_from(replacement);
-            compare!(
-                format!("{subject} with an invalid {pointer}"),
-                load::<T>(flawed).ok(),
-                None
-            );
+            let loaded = T::deserialize(flawed).ok();
+            compare!(format!("{subject} with an invalid {pointer}"), loaded, None);
         }
     }
-    for form in forms {
-        if let Value::Array(items) = &form
-            && let Some(last) = items.last()
-        {
-            let repeated = load::<T>(items.iter().chain([last]).cloned().collect());
-            compare!(
-                format!("{subject} with a repeated writer"),
-                repeated.ok(),
-                None
-            );
-        }
-        compare!(
-            format!("{subject} after it is serialized"),
-            load::<T>(form).as_ref(),
-            Ok(message)
-        );
+    for loaded in reloaded::<T>(message)? {
+        compare!(format!("{subject} after it is loaded"), &loaded, message);
     }
     Ok(())
 }
@@ -154,15 +150,10 @@ impl Replica {
             |saved: &SavedCounters| saved.restart(UNUSED).map_err(|error| error.to_string());
         let hash = |it: &PnCounters| BuildHasherDefault::<DefaultHasher>::new().hash_one(it);
         let expected = restart(&saved)?;
-        let files = forms(&self.counters);
-        compare!(
-            "the forms of a replica that is loaded and saved again",
-            forms(&saved),
-            files
-        );
-        for file in files {
+        check_forms("a saved replica", &saved)?;
+        for loaded in reloaded(&self.counters)? {
             // The two forms number the keys differently, which neither equality nor the hash may show.
-            let counters = restart(&load(file)?)?;
+            let counters = restart(&loaded)?;
             compare!(
                 "a loaded replica and its hash",
                 (&counters, hash(&counters)),

@@ -1,7 +1,6 @@
 //! `counter/deltas`: every short sequence of counts, lost and late deltas, whole and partial pulls, and restarts on
 //! three `PnCounters`.
 
-mod formats;
 mod inspection;
 mod replica;
 mod setups;
@@ -290,10 +289,12 @@ impl Pair for Ring {
     const RESTRICTIONS: &[&str] = &[
         "of the deltas and the parts that do not arrive at once, only the last one can arrive later",
         "the large setups are followed by at most three steps, and the largest by only one pull",
+        "in the variant generation_kept, steps follow only the first setup",
         "of a reply in parts, all parts arrive or only one of the first two",
         "replica b only increments one key and its changes always arrive, and c never counts",
         "counts pass only from a to b, from b to c, and from c to a",
         "only replica a restarts, and only once, with an empty disk or a backup of its first count",
+        "all other calls, and a few invalid messages, are only tried with fixed arguments on copies of the replicas",
     ];
 
     /// Starts after `a` has incremented `x`, taken its backup, and sent the change to `b`.
@@ -314,7 +315,7 @@ impl Pair for Ring {
     }
 
     fn actions(&self) -> Vec<Action> {
-        if self.steps_left == Some(0) {
+        if self.steps_left == Some(0) || (self.reuses_generation && self.setup > 0) {
             return Vec::new();
         }
         if let Some(actions) = self.setup().actions {

@@ -289,7 +289,8 @@ impl Replica {
         Ok(())
     }
 
-    /// Replies that are limited to one part must bring all totals too, even if the receiver filters them all out.
+    /// Replies that are limited to one part must bring all totals too, even if the receiver filters them all out. The
+    /// cursor of `changes_in_parts` moves past each part and wraps around, so no entry comes twice before all have come.
     pub(super) fn check_limited_replies(
         &self,
         peer: &Self,
@@ -302,23 +303,26 @@ impl Replica {
         }
         let mut counters = self.counters.clone();
         let mut cursor = ReplyCursor::default();
-        // The cursor may begin anywhere and repeat parts, so it gets several laps.
-        for _ in 0..4 * self.parts_of(peer, max_bytes).len() {
-            let mut parts =
-                peer.counters
-                    .changes_in_parts(&counters.summary(), max_bytes, &mut cursor);
-            let Some(part) = parts.next().filter(|_| !lacking.is_empty()) else {
-                break;
-            };
+        let mut unsent = peer.totals.clone();
+        while !lacking.is_empty() {
+            let summary = counters.summary();
+            let mut parts = peer
+                .counters
+                .changes_in_parts(&summary, max_bytes, &mut cursor);
+            let part = parts.next().unwrap_or_default();
             let arrived = BTreeSet::from_iter(part.iter().map(place_of));
             lacking.retain(|place, _| !arrived.contains(place));
+            let new = unsent.extract_if(.., |place, _| arrived.contains(place));
+            if part.is_empty() || new.count() < part.len() {
+                break;
+            }
             if merges {
                 counters.merge(&part);
             }
         }
         compare!(
             format!(
-                "the totals that would stay missing if {} pulled from {} now, one part at a time",
+                "the totals still missing when the parts end or repeat, if {} pulled from {} one part at a time",
                 self.name, peer.name
             ),
             &lacking,

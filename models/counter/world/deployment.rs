@@ -228,6 +228,9 @@ impl Deployment {
         config.max_depth = self.nodes as u8;
         if self.has_small_thresholds() {
             config.thresholds = self.small_thresholds();
+        } else if self.feature == Feature::ManyKeys && node == 0 {
+            // A batch has at most a sixteenth of the counters, so no smaller cache can reach this threshold.
+            config.thresholds.evicted_together = 2;
         }
         config
     }
@@ -245,6 +248,7 @@ impl Deployment {
             prefetch_scans: 1,
             misses_per_throttle: 4,
             migrated_together: 1,
+            versions_per_counter: 4,
             listed_bytes: 3,
             ..Thresholds::default()
         };

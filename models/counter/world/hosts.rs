@@ -2,7 +2,7 @@
 
 use concord_counter::Direction;
 use concord_counter::keys::saturate;
-use concord_counter::transfer::Ticket;
+use concord_counter::transfer::{Replica, Ticket};
 use concord_model_harness::shared::Shared;
 use concord_model_harness::story;
 use concord_model_harness::world::Witnessed;
@@ -17,6 +17,7 @@ use super::posts::ACTIONS;
 use super::properties::{Halt, Outcome, ensure};
 use super::reference::{DIRECTIONS, StoreKey, Versions};
 use super::store::{DATABASE_LENS, POWER_FAILURES, Store};
+use super::trials::try_large_transaction;
 
 /// The state of a node that is outside both its process and its store.
 #[derive(Clone, PartialEq, Eq, Hash, Default)]
@@ -206,8 +207,14 @@ impl Cluster {
                 node.try_fork()?;
                 node.try_lost_ticket()?;
                 node.try_merge_after_prefetch()?;
-                node.check_pass()?;
+                node.check_pass(node.replica.clone())?;
+                // A new replica has no root digest, and begins its pass with the fine ranges.
+                node.check_pass(Replica::new(node.replica.config().clone()))?;
                 node.read_all()?;
+                if self.path.is_none() && self.deployment.feature == Feature::ManyKeys && index == 0
+                {
+                    try_large_transaction()?;
+                }
             }
             NodeStep::Publish => node.sweep()?,
             NodeStep::Sync => node.storage.store.advance_sync()?,

@@ -150,6 +150,7 @@ impl World for Cluster {
         "a power failure keeps one of a few fixed selections of the unsynced writes",
         "damage destroys one entry or flips one of a few bits of the log, and a node finds it when it starts",
         "a node counts as complete once it has heard from peers over as many hops as there are nodes",
+        "rare calls, such as scans, rollbacks, migrations and counts through handles, are only tried with fixed arguments",
     ];
 
     fn kind(action: &Action) -> &'static str {

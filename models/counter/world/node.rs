@@ -211,7 +211,15 @@ impl Node {
         for sums in [replied, self.cached_sums(path)].into_iter().flatten() {
             self.check_sums(path, sums)?;
         }
-        if !receipt.is_some_and(|receipt| receipt.needs_commit) {
+        let is_full = self.cache().staged_bytes() > self.deployment.budget(self.index).staged;
+        let needs_commit = is_admitted && is_full && !self.staging.is_in_transaction();
+        ensure!(
+            PUBLISHES_IN_TIME,
+            receipt.is_some_and(|receipt| receipt.needs_commit) == needs_commit,
+            "{} misjudges whether its staged counts fill their memory",
+            self.name()
+        );
+        if !needs_commit {
             Ok(())
         } else if self.deployment.audience.is_observed {
             // The view shows every committed count, so the sync that precedes the answers cannot wait.
@@ -341,18 +349,18 @@ impl Node {
 
     /// Takes a step of the sweep for the peers.
     pub(super) fn sweep(&mut self) -> Outcome {
-        let before = self.cache().unpublished_bytes();
+        let before = self.published.clone();
         let begun = self.sweep.take();
         let (end, earlier) = begun.unwrap_or((self.cache().sweep_end(), self.committed.clone()));
-        self.publish_slice()?;
-        let has_advanced = self.cache().unpublished_bytes() < before;
+        let len = self.publish_slice()?;
+        self.observe()?;
+        let new = self.published.beyond(&before);
         ensure!(
             PUBLISHES_IN_TIME,
-            has_advanced || self.storage.store.running.fold.is_some(),
-            "{} should publish some of its committed counts, but publishes none",
+            len == new.0.len() && (len > 0 || self.storage.store.running.fold.is_some()),
+            "{} should publish some of its committed counts and return their number, but publishes {new} and returns {len}",
             self.name()
         );
-        self.observe()?;
         if self.cache().has_swept(end) {
             let missing = earlier.beyond(&self.published);
             ensure!(

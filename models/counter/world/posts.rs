@@ -14,6 +14,7 @@ use super::node::{Node, delta};
 use super::properties::{Outcome, ensure};
 use super::reference::{Versions, store_key};
 use super::store::Store;
+use super::trials::version;
 
 /// The counters of actions. The entries of the second lie between those of `k`.
 pub(super) const POSTS: [&str; 2] = ["p", "k/q"];
@@ -121,11 +122,7 @@ impl History {
 /// Returns the entry in which an earlier release on `node` has counted the first action once.
 fn earlier_count(node: &str, direction: Direction) -> (String, Version) {
     let writer = format!("/{node}/{:032x}", u64::MAX);
-    let version = Version {
-        priority: 1,
-        total: 1,
-    };
-    (store_key(direction, ACTIONS[0].1, &writer), version)
+    (store_key(direction, ACTIONS[0].1, &writer), version(1))
 }
 
 /// Migrates a store that several nodes have counted in, under its own name and under a new one (CTR-48).
@@ -149,6 +146,8 @@ fn try_migration() -> Outcome {
         entry(Direction::Incr, "q", "d"),
         // An upgraded peer has added the second action, whose count entries are missing.
         (tag("v", "c"), version(1, 0)),
+        // Release 0.2.0 noted no revision, so this tag is never outdated.
+        (tag("w", "@b"), version(1, 0)),
     ];
     let store = MemoryStore::from(Entries::from_iter(stored));
     let count = (

@@ -168,16 +168,25 @@ fn large() -> Preset {
     )
     .full(&[("faults", 1)])
     .after(
-        "at the start, each node has counted every key and has the counts of the others",
+        "at the start, each node has counted every key and has the counts of the others, and the second has then published one count and committed four more",
         |script| {
             deploy(script, Topology::Mesh, Feature::ManyKeys);
             for node in 0..script.world().nodes.len() {
                 script.take(Action::Node(node, NodeStep::CountAll));
             }
             script.settle();
+            // The sweep stops within the first word of the cache's bitmap, and the second has more than a slice.
+            let keys = script.world().deployment.keys;
+            script.take(Action::Node(1, NodeStep::Stream(keys / 2)));
+            for key in (0..keys).rev().take(4) {
+                write(script, 1, key, Incr);
+            }
         },
     )
-    .only(SINGLE_CALLS, single_calls)
+    .only(
+        "each call comes before the nodes are idle, and none is a round, a single read or a count without a commit",
+        |cluster, action| !is_any(action, &["round", "read", "count"]) && cluster.default_step().is_some(),
+    )
     .reaches("merged", REPLICATED)
 }
 

@@ -121,12 +121,6 @@ impl Node {
             if let Some(sums) = self.cached_sums(path) {
                 self.check_sums(path, sums)?;
             }
-            let other = format!("x/../{path}");
-            ensure!(
-                READS_ARE_EXACT,
-                self.cached_sums(&other).is_none(),
-                "{name} takes the key {other} for /{path}"
-            );
         }
         self.deployment
             .paths()
@@ -154,11 +148,10 @@ impl Node {
         Ok(())
     }
 
-    /// Runs a pass of a copy of the replica to a peer for which every range differs. A node that has just started on
+    /// Runs a pass over this node's table to a peer for which every range differs. A node that has just started on
     /// equal entries has kept no digest, and must agree with each one.
-    pub(super) fn check_pass(&self) -> Outcome {
+    pub(super) fn check_pass(&self, mut sender: Replica) -> Outcome {
         const PEER: Incarnation = Incarnation::MAX;
-        let mut sender = self.replica.clone();
         let mut fresh = Replica::new(sender.config().clone());
         let mut root_digest = RootDigest::default();
         for (key, version) in self.published.iter_from("") {

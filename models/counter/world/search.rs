@@ -176,7 +176,7 @@ impl Cluster {
             return Ok(());
         }
         self.living().try_for_each(|node| {
-            node.check_pass()?;
+            node.check_pass(node.replica.clone())?;
             node.spare_copy().read_all()
         })
     }

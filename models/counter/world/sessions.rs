@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_counter::transfer::{Incarnation, Message, Version};
+use concord_counter::transfer::{Incarnation, Message};
 
 use super::action::Outage;
 use super::deployment::NAMES;
 use super::node::Node;
 use super::properties::{Outcome, ensure};
 use super::reference::Versions;
-use super::trials::STRANGER;
+use super::trials::{STRANGER, entry_message};
 
 pub(super) type Writers = Vec<Arc<str>>;
 
@@ -209,17 +209,7 @@ impl Node {
             return Ok(());
         };
         let mut replica = self.replica.clone();
-        let entry = (
-            format!("/STATS/incr/new{source}"),
-            Version {
-                priority: 1,
-                total: 1,
-            },
-        );
-        let change = Message::Merge {
-            entries: [entry].into_iter().collect(),
-            depth: None,
-        };
+        let change = entry_message(&format!("/STATS/incr/new{source}"), 1);
         replica.receive(STRANGER, change, &self.storage)?;
         for session in self
             .sessions

@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 
 use concord_counter::keys::saturate;
 use concord_counter::process::{self, CommitMode, Cursor, Incoming, Process};
-use concord_counter::transfer::{Entries, Incarnation, Message, Origin, Replica, Version};
-use concord_counter::{DataKey, Direction};
+use concord_counter::transfer::{
+    Config, Entries, Incarnation, Message, Origin, Replica, Sweep, Version,
+};
+use concord_counter::{DataKey, Direction, Generation};
+use concord_model_harness::rounds::Rounds;
 
 use super::deployment::path;
 use super::node::Node;
@@ -13,6 +16,7 @@ use super::posts::action;
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, Versions, store_key, sums_text};
 use super::store::Store;
+use crate::host::{self, RUNS};
 
 /// The number of handles of one counter, which exceeds that of its slots.
 const HANDLES: usize = 18;
@@ -20,6 +24,10 @@ const HANDLES: usize = 18;
 const WRITER_KEYS: usize = 10;
 /// The number of strangers that count one key, which exceeds that of the writers that a small cache lists.
 const WRITERS: usize = 10;
+/// The beginning of the counters that are counted during a scan, and so need not be listed.
+const NEW: &str = "during the scan ";
+/// The generation of an earlier process, whose cursors must let a scan begin anew.
+const EARLIER: Generation = Generation([0xee; 16]);
 
 /// A peer that is not part of the world.
 pub(super) const STRANGER: Origin<'_> = Origin {
@@ -89,7 +97,7 @@ impl Node {
         copy.flush()
     }
 
-    /// Checks that a process whose write or transaction has failed makes nothing further durable or visible to peers.
+    /// Checks that a process whose write or transaction has failed refuses all further counts and writes (CTR-33).
     pub(super) fn try_after_failure(&self) -> Outcome {
         let mut copy = self.spare_copy();
         let before = copy.storage.store.running.clone();
@@ -108,14 +116,29 @@ impl Node {
                 sums_text(staged)
             );
         }
-        // Each call should be refused, but only its effects matter.
-        _ = copy.commit(&[], CommitMode::Synced);
-        _ = copy.act(&action(0), Direction::Incr);
+        let key = DataKey::new(path(0));
+        let foreign = store_key(Direction::Incr, path(0), "/stranger/0");
+        let results = [
+            Process::count(&mut *copy, Direction::Incr, path(0), 1).map(drop),
+            copy.commit(&[((Direction::Incr, key), 1)], CommitMode::Synced),
+            copy.act(&action(0), Direction::Incr).map(drop),
+            copy.merge(Entries::from_iter([(&foreign, version(1))]))
+                .map(drop),
+            copy.receive_unchecked(&foreign, 1),
+            copy.close(),
+        ];
+        let refusals = results.map(|result| result.is_err());
+        ensure!(
+            COUNTED_EXACTLY_ONCE,
+            refusals == [true; 6],
+            "{} should refuse a count, a commit, an action, a snapshot, a message and a close, but refuses only {refusals:?}",
+            self.name()
+        );
+        // These calls may succeed, as long as they publish nothing that the log lacks.
         _ = copy.publish_slice();
         for key in 0..self.deployment.keys {
             _ = copy.sums(&DataKey::new(path(key)));
         }
-        _ = copy.close();
         let after = &copy.storage.store.running;
         let unlogged = Versions::of(&copy.entries()?).beyond(&before.logged);
         ensure!(
@@ -345,7 +368,7 @@ impl Node {
         let writer = format!("/{}/{:032x}", self.name(), u128::MAX);
         let key = store_key(Direction::Incr, path(0), &writer);
         copy.receive_unchecked(&key, 1)?;
-        let mut incoming = message(&key, 2);
+        let mut incoming = Incoming::new(vec![entry_message(&key, 2)]);
         copy.prefetch(STRANGER.connection, &mut incoming)?;
         let imported = copy.merge([(&key, version(2))].into_iter().collect())?;
         copy.check_join(&Versions::of(&imported))?;
@@ -361,44 +384,93 @@ impl Node {
     }
 
     fn receive_unchecked(&mut self, key: &str, total: u64) -> process::Result<(), Store> {
-        self.receive(STRANGER, &mut message(key, total)).map(drop)
+        let mut incoming = Incoming::new(vec![entry_message(key, total)]);
+        self.receive(STRANGER, &mut incoming).map(drop)
     }
 
     /// Lists the counters in pages, as a client's scan does, also while other clients fill the cache.
     pub(super) fn try_scan(&self) -> Outcome {
-        self.scan(self.deployment.scale, 0)?;
-        self.scan(1, 2 * self.deployment.keys)
-    }
-
-    /// Lists the counters, while this many new ones are counted after the first page. These need not be listed.
-    fn scan(&self, page_len: usize, new_counters: usize) -> Outcome {
-        const NEW: &str = "during the scan ";
-        let mut new_paths = (0..new_counters).map(|number| format!("{NEW}{number}"));
-        let mut copy = self.spare_copy();
-        let mut listed = BTreeSet::new();
-        let mut cursor = Cursor::Start;
-        copy.repeat("a scan", |copy| {
-            let page = copy.list(&cursor, page_len)?;
-            listed.extend(page.paths.into_iter().filter(|path| !path.starts_with(NEW)));
-            let process: &mut Process<Store> = copy;
-            for path in &mut new_paths {
-                Process::count(&mut *process, Direction::Incr, &path, 1)?;
-            }
-            Ok(page.next.map(|next| cursor = next).is_none())
-        })?;
+        let (mut calm, mut busy) = (self.spare_copy(), self.spare_copy());
+        let mut new = (0..2 * self.deployment.keys).map(|number| format!("{NEW}{number}"));
+        let outdated = Cursor::Cached(EARLIER, 0..0);
+        let scans = [
+            scan(&mut calm, outdated, self.deployment.scale, |_| Ok(()))?,
+            scan(&mut busy, Cursor::Start, 1, |it| count_each(it, &mut new))?,
+        ];
+        let expected = Vec::from_iter(self.oracle.iter().map(|(path, _)| path));
         ensure!(
             READS_ARE_EXACT,
-            self.oracle.iter().map(|(path, _)| path).eq(&listed),
-            "a scan of {} lists the counters {listed:?}, expected {:?}",
-            self.name(),
-            Vec::from_iter(self.oracle.iter().map(|(path, _)| path))
+            scans.iter().all(|listed| listed.iter().eq(&expected)),
+            "two scans of {} list the counters {scans:?}, expected {expected:?}",
+            self.name()
         );
         Ok(())
     }
 }
 
-fn message(key: &str, total: u64) -> Incoming {
-    Incoming::new(vec![merge(Entries::from_iter([(key, version(total))]))])
+/// Crosses the sizes that are no parameters, on a store in memory: a page of the cache's slots, the largest block of a
+/// thread's writer, and a page of stored counters. Steady commits must not keep the scan from ending.
+pub(super) fn try_large_transaction() -> Outcome {
+    let paths = Vec::from_iter((0..66_000).map(|number| format!("{number:05}")));
+    let (written, requested) = paths.split_at(4_000);
+    let mut process = host::open(Config::new("a", Generation([1; 16])), Entries::default());
+    process.staging.begin_transaction();
+    count_each(&mut process, requested).expect(RUNS);
+    process.staging.end_transaction(true);
+    let (mut writer, mut totals) = (process.staging.live().writer(), Vec::new());
+    written.iter().for_each(|path| _ = writer.increment(path));
+    process.staging.live().flush().counted(&mut totals);
+    process.commit(&totals, CommitMode::Synced).expect(RUNS);
+
+    let outdated = Cursor::Publishing(EARLIER, Sweep::default());
+    let listed = scan(&mut process, outdated, usize::MAX, |process| {
+        count_each(process, (0..16).map(|number| format!("{NEW}{number}")))?;
+        process.commit(&[], CommitMode::Synced)
+    });
+    let entries = process.snapshot().expect(RUNS);
+    let is_counted_once = |(key, version): (&str, Version)| version.total == 1 || key.contains(NEW);
+    ensure!(
+        READS_ARE_EXACT,
+        listed.expect(RUNS).iter().eq(&paths) && entries.iter().all(is_counted_once),
+        "a process that counts {} keys in one commit does not list each of them, with one count",
+        paths.len()
+    );
+    Ok(())
+}
+
+/// Returns the counters on all pages from `cursor` on, except the new ones. Calls `between` between two pages.
+fn scan<S: process::Store>(
+    process: &mut Process<S>,
+    mut cursor: Cursor,
+    page_len: usize,
+    mut between: impl FnMut(&mut Process<S>) -> process::Result<(), S>,
+) -> process::Result<BTreeSet<String>, S> {
+    let mut listed = BTreeSet::new();
+    let mut pages = Rounds::of("a scan");
+    loop {
+        pages.count();
+        let page = process.list(&cursor, page_len)?;
+        listed.extend(page.paths.into_iter().filter(|path| !path.starts_with(NEW)));
+        let Some(next) = page.next else {
+            return Ok(listed);
+        };
+        cursor = next;
+        between(process)?;
+    }
+}
+
+fn count_each<S: process::Store>(
+    process: &mut Process<S>,
+    paths: impl IntoIterator<Item: AsRef<str>>,
+) -> process::Result<(), S> {
+    for path in paths {
+        Process::count(&mut *process, Direction::Incr, path.as_ref(), 1)?;
+    }
+    Ok(())
+}
+
+pub(super) fn entry_message(key: &str, total: u64) -> Message {
+    merge(Entries::from_iter([(key, version(total))]))
 }
 
 const fn merge(entries: Entries) -> Message {
@@ -408,7 +480,7 @@ const fn merge(entries: Entries) -> Message {
     }
 }
 
-const fn version(total: u64) -> Version {
+pub(super) const fn version(total: u64) -> Version {
     Version {
         priority: total,
         total,
