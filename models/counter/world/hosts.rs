@@ -177,6 +177,11 @@ impl Cluster {
                 for key in 0..self.deployment.keys {
                     node.count(key, DIRECTIONS[index % 2])?;
                 }
+                // This trial is slow and needs no state, so only the script of `counter/large` runs it.
+                if self.path.is_none() && self.deployment.feature == Feature::ManyKeys && index == 0
+                {
+                    try_large_transaction()?;
+                }
             }
             NodeStep::Stream(key) => {
                 node.count(key, Direction::Incr)?;
@@ -211,10 +216,6 @@ impl Cluster {
                 // A new replica has no root digest, and begins its pass with the fine ranges.
                 node.check_pass(Replica::new(node.replica.config().clone()))?;
                 node.read_all()?;
-                if self.path.is_none() && self.deployment.feature == Feature::ManyKeys && index == 0
-                {
-                    try_large_transaction()?;
-                }
             }
             NodeStep::Publish => node.sweep()?,
             NodeStep::Sync => node.storage.store.advance_sync()?,
