@@ -52,23 +52,12 @@ impl<'a> Commands<'a> {
         format!("{subject}{LOOM}")
     }
 
-    /// Returns the names of a system's models that are searched exhaustively.
     pub(crate) fn searches(&self, system: &str) -> Result<Vec<String>> {
-        let ended = self.run(
+        searches(
+            self.folders,
             &self.programs.command,
-            &["list", system, "--format=json"],
-            None,
-        )?;
-        let list: Value = serde_json::from_str(&ended.output).context(ended.errors)?;
-        let models = list["systems"][0]["models"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        let names = models.filter_map(|model| model["name"].as_str());
-        Ok(names
-            .filter(|name| !name.ends_with("/walks"))
-            .map(str::to_owned)
-            .collect())
+            &BTreeSet::from([system]),
+        )
     }
 
     /// Returns the switches that a target tests while all are off. It must pass.
@@ -114,11 +103,16 @@ impl<'a> Commands<'a> {
 
     fn check(&self, target: &str, mutant: Option<usize>, flags: &[&str]) -> Result<Ended> {
         if let Some(subject) = target.strip_suffix(PLAIN) {
-            return self.run(&self.programs.plain, &[subject], mutant);
+            return run(self.folders, &self.programs.plain, &[subject], mutant);
         }
         if let Some(subject) = target.strip_suffix(LOOM) {
             // Few patches need these tests, so they are built on demand.
-            return self.run(&build::loom(self.folders, subject)?, &[], mutant);
+            return run(
+                self.folders,
+                &build::loom(self.folders, subject)?,
+                &[],
+                mutant,
+            );
         }
         let check = [
             "check",
@@ -127,21 +121,46 @@ impl<'a> Commands<'a> {
             "--threads=1",
             "--format=json",
         ];
-        self.run(&self.programs.command, &[&check, flags].concat(), mutant)
-    }
-
-    fn run(&self, file: &Path, arguments: &[&str], mutant: Option<usize>) -> Result<Ended> {
-        let program = Program {
-            file,
-            arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
-            folders: self.folders,
+        run(
+            self.folders,
+            &self.programs.command,
+            &[&check, flags].concat(),
             mutant,
-            is_full: false,
-            timeout: TIMEOUT,
-            stop: None,
-        };
-        program.run()
+        )
     }
+}
+
+/// Returns the names of these systems' models that are searched exhaustively.
+pub(crate) fn searches(
+    folders: &Folders,
+    command: &Path,
+    systems: &BTreeSet<&str>,
+) -> Result<Vec<String>> {
+    let ended = run(folders, command, &["list", "--format=json"], None)?;
+    let list: Value = serde_json::from_str(&ended.output).context(ended.errors)?;
+    let all = list["systems"].as_array().into_iter().flatten();
+    let models = all
+        .filter_map(|system| system["models"].as_array())
+        .flatten();
+    let is_wanted = |name: &&str| {
+        let parts = name.split_once('/');
+        parts.is_some_and(|(system, model)| systems.contains(system) && model != "walks")
+    };
+    let names = models.filter_map(|model| model["name"].as_str());
+    Ok(names.filter(is_wanted).map(str::to_owned).collect())
+}
+
+fn run(folders: &Folders, file: &Path, arguments: &[&str], mutant: Option<usize>) -> Result<Ended> {
+    let program = Program {
+        file,
+        arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
+        folders,
+        mutant,
+        is_full: false,
+        timeout: TIMEOUT,
+        stop: None,
+    };
+    program.run()
 }
 
 /// Returns the failures in a `concord.check/1` document. An inconclusive check has none.

@@ -9,7 +9,8 @@ use anyhow::Result;
 use serde::Serialize;
 
 use crate::build::{self, Built, Folders};
-use crate::model::{self, Model};
+use crate::commands;
+use crate::model::Model;
 use crate::parallel;
 use crate::test::{self, Test};
 use crate::variants::Variants;
@@ -111,10 +112,9 @@ impl<'a> Judges<'a> {
         folders: &'a Folders,
         jobs: NonZeroUsize,
     ) -> Result<Self> {
-        let recorded = model::recorded(&folders.root, judges)?;
-        let mut models = parallel::each(jobs, &recorded, |(name, space)| {
-            Model::baseline(name, *space, built, folders)
-        })?;
+        let names = commands::searches(folders, &built.command, judges)?;
+        let mut models =
+            parallel::each(jobs, &names, |name| Model::baseline(name, built, folders))?;
         models.sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
         Ok(Judges {
             built,

@@ -1,11 +1,9 @@
 //! Checks mutants with the correct models.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::Path;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use serde::Deserialize;
 
 use crate::build::{Built, Folders};
@@ -14,6 +12,9 @@ use crate::process::{End, Ended, Program};
 
 /// The property under which the checker reports a panic.
 const NO_PANIC: &str = "every step can be computed";
+
+/// More states than any built-in model has.
+const MAX_STATES: usize = 10_000_000;
 
 /// The size of a model's state space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -51,39 +52,23 @@ struct Property {
     verdict: String,
 }
 
-/// Returns the models of these systems, with their state space sizes from `reports/state-space.json`.
-pub(crate) fn recorded(root: &Path, judges: &BTreeSet<&str>) -> Result<Vec<(String, Space)>> {
-    #[derive(Deserialize)]
-    struct Recorded {
-        models: BTreeMap<String, Space>,
-    }
-    let file = root.join("reports/state-space.json");
-    let text = fs::read_to_string(&file);
-    let text = text.with_context(|| format!("cannot read {}", file.display()))?;
-    let recorded: Recorded = serde_json::from_str(&text)
-        .with_context(|| format!("cannot read the spaces in {}", file.display()))?;
-    let of_judges = recorded.models.into_iter().filter(|(name, _)| {
-        let system = name.split('/').next();
-        system.is_some_and(|system| judges.contains(system))
-    });
-    Ok(of_judges.collect())
-}
-
 impl Model {
     /// Checks the model without mutants.
-    pub(crate) fn baseline(
-        name: &str,
-        space: Space,
-        built: &Built,
-        folders: &Folders,
-    ) -> Result<Self> {
+    pub(crate) fn baseline(name: &str, built: &Built, folders: &Folders) -> Result<Self> {
         let mut model = Model {
             name: name.to_owned(),
-            space,
+            space: Space {
+                states: MAX_STATES,
+                transitions: 0,
+                depth: 0,
+            },
             seconds: 60.0,
             reached: BTreeSet::new(),
         };
         let ended = model.run(None, built, folders)?;
+        if let Ok(Report { runs: [run] }) = serde_json::from_str(&ended.output) {
+            model.space = run.space;
+        }
         if let Some((_, found)) = model.judge(&ended) {
             bail!(
                 "the unmutated baseline fails: {name} {found}\n{}",
