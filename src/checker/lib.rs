@@ -50,6 +50,8 @@ pub mod graph;
 pub mod group;
 pub mod laws;
 pub mod processes;
+#[doc(hidden)]
+pub mod questions;
 #[cfg(feature = "registry")]
 pub mod registry;
 

@@ -204,6 +204,7 @@ fn run_of(proof: &Proof, report: &Report, seconds: f64) -> Run {
             }),
             checked_by: vec![Strategy::Induction.into()],
             why: None,
+            walks: None,
         }
     });
     // A proof can be stopped before its search has ended.

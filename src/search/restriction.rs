@@ -78,6 +78,11 @@ restrictions! {
         meaning: "More rounds of one timer's messages can be in flight at once.",
         remedy: "Raise `timer_messages`. Walks and the pair invariant have no such bound.",
     }
+    Preemptions (max: u8) {
+        text: ["the default order of steps, with {}", counted((*max).into(), "preemption")],
+        meaning: "In the default order, each exchange of messages ends before a timer, a call or a fault follows, and the nodes' timers take turns.",
+        remedy: "Raise `preemptions`. Walks on live nodes and the pair invariant have no such bound.",
+    }
     PartialSearch (bound: &'static str, value: u64, states: usize) {
         text: ["{bound}={value} searched only up to {states} states"],
         meaning: "The second search, with this larger bound, did not finish.",

@@ -21,27 +21,47 @@
 mod subjects;
 mod weakest;
 
-use std::sync::Arc;
-
 #[cfg(feature = "broadcast")]
 pub use concord_broadcast_models::reading::*;
 #[cfg(feature = "catalog")]
 pub use concord_catalog_models::reading::*;
 #[cfg(feature = "causal")]
 pub use concord_causal_models::reading::*;
+use concord_checker::questions::weakest as table;
+use concord_checker::questions::{Operator, Question};
 use concord_checker::registry::{BoundRules, Budget, Named, Subject as _, question};
 #[cfg(feature = "counter")]
 pub use concord_counter_models::reading::*;
 use concord_model_harness::questions::Subject;
 use concord_model_harness::view::Reading;
-use concord_model_harness::view::model::{Measure, Operator, Properties, Property};
+use concord_model_harness::view::model::Properties;
 #[doc(inline)]
 pub use concord_model_harness::view::{Event, Message, Node, View};
 #[cfg(feature = "pullsync")]
 pub use concord_pullsync_models::reading::*;
 use concord_search::model::Bounds;
 pub use subjects::*;
-pub use weakest::{FaultRow, FaultTable, SearchedCluster, Tolerance};
+#[doc(inline)]
+pub use table::SearchedCluster;
+
+/// The faults that break each of your properties. [`Invariants::weakest`] returns it.
+///
+/// It displays as a table, and serializes with the names of its fields.
+///
+/// ```no_run
+/// use concord::models::invariants;
+///
+/// let catalog = invariants::catalog().always("loaded", |view| view.running().all(|node| node.version() > 0));
+/// let table = catalog.weakest();
+/// for row in table.properties[0].minimal() {
+///     println!("{:?}: {}", row.faults, row.summary());
+/// }
+/// ```
+pub type FaultTable = table::FaultTable<Event>;
+/// The verdicts on one property under different faults.
+pub type Tolerance = table::Tolerance<Event>;
+/// The verdict on a property if only some kinds of faults occur.
+pub type FaultRow = table::FaultRow<Event>;
 
 /// The budget that any kind of fault can spend.
 const ANY_FAULT: &str = "faults";
@@ -88,13 +108,8 @@ impl<R: Reading> Invariants<R> {
         }
     }
 
-    fn add(mut self, name: &'static str, operator: Operator<R>, measure: Measure<R>) -> Self {
-        self.properties.all.push(Property {
-            name,
-            operator,
-            measure,
-            explainer: None,
-        });
+    fn add(mut self, question: Question<View<R>>) -> Self {
+        self.properties.all.push(question);
         self
     }
 
@@ -104,7 +119,7 @@ impl<R: Reading> Invariants<R> {
         name: &'static str,
         holds: impl Fn(&View<R>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.add(name, Operator::Always, predicate(holds))
+        self.add(Question::new(name, Operator::Always, holds))
     }
 
     /// Adds a reachability property: `holds` is true of some view of the search or of the walks. Use it to show that an
@@ -114,7 +129,7 @@ impl<R: Reading> Invariants<R> {
         name: &'static str,
         holds: impl Fn(&View<R>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.add(name, Operator::Sometimes, predicate(holds))
+        self.add(Question::new(name, Operator::Sometimes, holds))
     }
 
     /// Adds a liveness property: in every fair execution, `holds` is true of every view from some point on.
@@ -126,7 +141,7 @@ impl<R: Reading> Invariants<R> {
         name: &'static str,
         holds: impl Fn(&View<R>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.add(name, Operator::EventuallyAlways, predicate(holds))
+        self.add(Question::new(name, Operator::EventuallyAlways, holds))
     }
 
     /// Adds a liveness property: in every [fair](Invariants::eventually_always) execution, whenever `from` is true of a
@@ -137,7 +152,7 @@ impl<R: Reading> Invariants<R> {
         from: impl Fn(&View<R>) -> bool + Send + Sync + 'static,
         to: impl Fn(&View<R>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.add(name, Operator::LeadsTo(predicate(from)), predicate(to))
+        self.add(Question::leads_to(name, from, to))
     }
 
     /// Adds a quantity. Each model reports its greatest value, with an execution that reaches it. That value is exact
@@ -149,11 +164,7 @@ impl<R: Reading> Invariants<R> {
         name: &'static str,
         quantity: impl Fn(&View<R>) -> N + Send + Sync + 'static,
     ) -> Self {
-        let measure = move |view: &View<R>| {
-            let value = quantity(view).try_into().ok();
-            value.expect("a quantity is from 0 to 2^64 - 1")
-        };
-        self.add(name, Operator::Maximize, Arc::new(measure))
+        self.add(Question::maximize(name, quantity))
     }
 
     /// Sets the sentence with which a counterexample to the last added property opens, such as `b reads 2, expected 3`.
@@ -166,8 +177,7 @@ impl<R: Reading> Invariants<R> {
         mut self,
         explain: impl Fn(&View<R>) -> String + Send + Sync + 'static,
     ) -> Self {
-        let last = self.properties.all.last_mut();
-        last.expect("`explains` follows its property").explainer = Some(Arc::new(explain));
+        Question::explain_last(&mut self.properties.all, explain);
         self
     }
 
@@ -233,7 +243,11 @@ impl<R: Reading> Invariants<R> {
     /// Finds the [weakest assumptions](Invariants::weakest), with this maximum number of states for each search.
     #[must_use]
     pub fn weakest_within(&self, max_states: usize) -> FaultTable {
-        FaultTable::new(self, max_states)
+        let ([search, _], refusal) = self.bounded_models();
+        if let Some(why) = refusal.or_else(|| self.objection(&search.bounds(Budget::Quick))) {
+            panic!("{why}");
+        }
+        FaultTable::new(&weakest::Asked(self), max_states)
     }
 
     /// Returns the two models with their bounds set, and the reason why a bound is refused, if one is.
@@ -343,8 +357,4 @@ impl<R: Reading> BoundRules for Rules<R> {
 
 fn has_common_budget(search: &Named) -> bool {
     search.bounds(Budget::Quick).contains_key(ANY_FAULT)
-}
-
-fn predicate<R>(holds: impl Fn(&View<R>) -> bool + Send + Sync + 'static) -> Measure<R> {
-    Arc::new(move |view| holds(view).into())
 }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use concord_checker::Check;
 use concord_checker::extension::CheckExtension as _;
+use concord_checker::questions::{Explainer, Part, Question};
 use concord_search::model::{Bound, Bounds, Checkable, Claim, Lane, Mark, ModelExtension};
 use concord_search::panics::catch_panic;
 use concord_search::restriction::Restriction;
@@ -25,51 +26,20 @@ const BUILT_IN: &str = "built_in_invariants";
 /// The field of a displayed state that lists the kinds of faults which have occurred or were prepared.
 pub const FAULTS: &str = "faults";
 
-/// A function of the view. A predicate returns 0 or 1.
-pub type Measure<R> = Arc<dyn Fn(&View<R>) -> u64 + Send + Sync>;
-/// Describes the violation in a view.
-pub type Explainer<R> = Arc<dyn Fn(&View<R>) -> String + Send + Sync>;
-
-/// The kind of a user's question.
-#[derive(Clone)]
-pub enum Operator<R> {
-    Always,
-    Sometimes,
-    EventuallyAlways,
-    /// The property's predicate is the goal of this trigger.
-    LeadsTo(Measure<R>),
-    Maximize,
-}
-
-/// A question with its name.
-#[derive(Clone)]
-pub struct Property<R> {
-    pub name: &'static str,
-    pub operator: Operator<R>,
-    pub measure: Measure<R>,
-    pub explainer: Option<Explainer<R>>,
-}
-
-impl<R> Property<R> {
-    fn is_liveness(&self) -> bool {
-        matches!(
-            self.operator,
-            Operator::EventuallyAlways | Operator::LeadsTo(_)
-        )
-    }
-
-    fn evaluate(&self, measure: &Measure<R>, view: &View<R>) -> u64 {
-        // The checker would blame only the step that has created the view.
-        catch_panic(|| measure(view)).unwrap_or_else(|why| {
-            resume_unwind(Box::new(format!("in the property `{}`: {why}", self.name)))
-        })
-    }
+fn evaluate<R>(question: &Question<View<R>>, part: Part, view: &View<R>) -> u64 {
+    // The checker would blame only the step that has created the view.
+    catch_panic(|| question.value(part, view)).unwrap_or_else(|why| {
+        resume_unwind(Box::new(format!(
+            "in the property `{}`: {why}",
+            question.name
+        )))
+    })
 }
 
 /// A user's properties, and the events that are ruled out.
 #[derive(Clone)]
 pub struct Properties<R> {
-    pub all: Vec<Property<R>>,
+    pub all: Vec<Question<View<R>>>,
     pub excluded: Vec<Event>,
     /// The faults that the last choice of faults has left out.
     pub unchosen: Vec<Event>,
@@ -81,15 +51,20 @@ pub struct Properties<R> {
 impl<R> Properties<R> {
     /// Returns the value of each property's trigger, or else 0, and that of its measure. Drops the view's past.
     fn evaluate(&self, view: &mut View<R>) -> Vec<[u64; 2]> {
-        let mut values = Vec::from_iter(self.all.iter().map(|property| match &property.operator {
-            Operator::LeadsTo(trigger) => [property.evaluate(trigger, view), 0],
-            Operator::EventuallyAlways => [0, 0],
-            _ => [0, property.evaluate(&property.measure, view)],
+        let mut values = Vec::from_iter(self.all.iter().map(|question| {
+            let value = |part| {
+                if question.operator.is_goal(part) {
+                    0
+                } else {
+                    evaluate(question, part, view)
+                }
+            };
+            [Part::Trigger, Part::Measure].map(value)
         }));
         view.past = Past::Withheld;
-        for (property, [_, goal]) in self.all.iter().zip(&mut values) {
-            if property.is_liveness() {
-                *goal = property.evaluate(&property.measure, view);
+        for (question, [_, goal]) in self.all.iter().zip(&mut values) {
+            if question.operator.is_goal(Part::Measure) {
+                *goal = evaluate(question, Part::Measure, view);
             }
         }
         view.past = Past::Nothing;
@@ -124,7 +99,7 @@ impl<R> Properties<R> {
 
     fn restrictions(&self) -> Vec<Restriction> {
         let mut restrictions = Vec::from_iter(self.exclusion());
-        if self.all.iter().any(Property::is_liveness) {
+        if self.all.iter().any(|it| it.operator.kind().is_liveness()) {
             restrictions.push(self.fairness.into());
         }
         restrictions
@@ -150,22 +125,13 @@ pub fn check<M: Observable>(
         .may_stop()
         .weakly_fair_in(|model, action| model.inner.fair_group(action));
     for (index, property) in properties.all.iter().enumerate() {
-        let name = property.name;
-        let holds = move |_: &Observed<M>, state: &State<_, _>| state.values[index][1] > 0;
-        // The built-in invariant reports an execution that has ended early.
-        let is_met = move |model: &Observed<M>, state: &State<_, _>| {
-            holds(model, state) || model.inner.violation(&state.inner).is_some()
-        };
-        check = match property.operator {
-            Operator::Always => check.always(name, holds),
-            Operator::Sometimes => check.sometimes(name, holds),
-            Operator::EventuallyAlways => check.eventually_always(name, is_met),
-            Operator::LeadsTo(_) => {
-                check.leads_to(name, move |_, state| state.values[index][0] > 0, is_met)
-            }
-            Operator::Maximize => check.maximize(name, move |_, state| state.values[index][1]),
-        };
-        if property.is_liveness() {
+        let operator = property.operator;
+        check = operator.ask(check, property.name, move |model, state, part| {
+            // The built-in invariant reports an execution that has ended early.
+            let has_ended = operator.is_goal(part) && model.inner.violation(&state.inner).is_some();
+            state.values[index][part as usize].max(has_ended.into())
+        });
+        if operator.kind().is_liveness() {
             check = check.stated(properties.fairness);
         }
         let explainer = property.explainer.clone();
@@ -185,7 +151,7 @@ pub fn check<M: Observable>(
 
 /// Describes each node in the last state, with its earlier reading if the last step has changed it. The user's own
 /// explanation comes first.
-fn explanation<S, R: Reading>(states: &[State<S, R>], own: Option<&Explainer<R>>) -> String {
+fn explanation<S, R: Reading>(states: &[State<S, R>], own: Option<&Explainer<View<R>>>) -> String {
     let before = &states[states.len().saturating_sub(2)].view;
     let mut after = View::clone(&states[states.len() - 1].view);
     if states.len() > 1 {

@@ -318,7 +318,7 @@ impl<P: Protocol> Cluster<P> {
         if !self.protocol.is_timer(tick) {
             return true;
         }
-        if self.is_throttled(state, node, tick) {
+        if self.is_throttled(state, node, tick) && !self.preemptions_bound_timers() {
             return false;
         }
         match self.bounds.timers {

@@ -1,6 +1,6 @@
 //! The bounds of a cluster: its size, its clients and its fault budgets.
 
-use concord_search::model::{self, Bound, Bounds};
+use concord_search::model::{self, Bound, Bounds, PREEMPTIONS, SCRIPT};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -359,8 +359,16 @@ impl<P: Protocol> Cluster<P> {
         );
         if self.is_real() {
             printed.push(("network", "real".into()));
+        }
+        if self.is_real() && !self.preemptions_bound_timers() {
             printed.push((TIMER_MESSAGES, self.environment.timer_messages.into()));
         }
+        printed.extend(self.preemptions.map(|count| (PREEMPTIONS, count.into())));
+        printed.extend(
+            self.script
+                .exists()
+                .then(|| (SCRIPT, self.script.len.into())),
+        );
         printed.extend(self.protocol.bounds());
         model::bounds::<Value>(printed)
     }

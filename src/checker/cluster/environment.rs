@@ -108,6 +108,7 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn is_throttled(&self, state: &State<P>, node: u8, tick: &P::Tick) -> bool {
         let max = self.environment.timer_messages;
         max > 0
+            && !state.is_scripted()
             && ((state.network.throttled(max)).contains(&timer::<P>(node, tick))
                 || self
                     .protocol
@@ -115,9 +116,15 @@ impl<P: Protocol> Cluster<P> {
                     .connections_throttle(state, node, tick, max))
     }
 
+    /// Returns whether a timer can fire in spite of its messages, as a preemption. An explicit bound on them stays strict.
+    pub(super) const fn preemptions_bound_timers(&self) -> bool {
+        self.preemptions.is_some() && self.environment.deepens
+    }
+
     pub(super) fn deepenings(&self) -> Vec<Deepening> {
         let own = self.protocol.extension().deepenings();
-        let timers = self.environment.deepens.then(|| Deepening {
+        let deepens = self.environment.deepens && self.preemptions.is_none();
+        let timers = deepens.then(|| Deepening {
             bound: TIMER_MESSAGES,
             to: u64::from(self.environment.timer_messages) + 1,
             max_states: 1_000_000,
@@ -179,7 +186,10 @@ impl<P: Protocol> Cluster<P> {
                 self.may_crash_at_first_start(sender) && self.before_first_start(sender).is_none()
             });
         let restrictions = [
-            (has_timers && max > 0, Restriction::TimerMessages { max }),
+            (
+                has_timers && max > 0 && !self.preemptions_bound_timers(),
+                Restriction::TimerMessages { max },
+            ),
             (
                 has_timers && bounds.timers == Timers::AfterOwnDelivery,
                 "timers wait for their node's messages".into(),
@@ -214,7 +224,13 @@ impl<P: Protocol> Cluster<P> {
             (has_atomic_start, Restriction::AtomicStart),
         ];
         let applying = restrictions.into_iter().filter(|(applies, _)| *applies);
-        applying.map(|(_, restriction)| restriction).collect()
+        let preemptions = self.preemptions.map(|max| Restriction::Preemptions { max });
+        let script = self
+            .script
+            .is_used()
+            .then(|| "every execution begins with the script".into());
+        let applying = applying.map(|(_, restriction)| restriction);
+        applying.chain(script).chain(preemptions).collect()
     }
 }
 

@@ -81,6 +81,39 @@ pub trait ProtocolExtension<P: Protocol> {
         Vec::new()
     }
 
+    /// Returns whether the bound `preemptions` can be set.
+    fn has_default_order(&self) -> bool {
+        false
+    }
+
+    /// Returns whether a tick is one of [`ProtocolExtension::connection_ticks`].
+    fn is_connection_tick(&self, _tick: &P::Tick) -> bool {
+        false
+    }
+
+    /// Returns the sender of the segment that a tick delivers or loses.
+    fn segment_sender(&self, _tick: &P::Tick) -> Option<u8> {
+        None
+    }
+
+    /// Returns whether a tick is taken in every fair execution in which it is possible infinitely often.
+    fn is_fair(&self, _tick: &P::Tick) -> bool {
+        true
+    }
+
+    /// Returns whether a node has failed in a way that the check reports.
+    fn has_ended(&self, _state: &State<P>) -> bool {
+        false
+    }
+
+    /// Returns whether to call [`ProtocolExtension::observe_transition`], which rules out memoization.
+    fn observes_transitions(&self) -> bool {
+        false
+    }
+
+    /// Updates the history variables of an initial state, or of the successor of `last`.
+    fn observe_transition(&self, _last: Option<&State<P>>, _next: &mut State<P>) {}
+
     /// Returns whether a tick spends one of the losses.
     fn is_loss(&self, _tick: &P::Tick) -> bool {
         false

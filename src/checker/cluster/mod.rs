@@ -38,8 +38,8 @@ use concord_search::identifier::Identifier;
 use concord_search::memo::Machine;
 use concord_search::model::logged::{Candidates, Request};
 use concord_search::model::{
-    Bound, Bounds, Checkable, Claim, Deepening, Lane, Mark, ModelExtension, Predicate, Restore,
-    Tabling, Wanted, withheld,
+    Bound, Bounds, Checkable, Claim, Deepening, Lane, Mark, ModelExtension, PREEMPTIONS, Predicate,
+    Restore, SCRIPT, Tabling, Wanted, withheld,
 };
 use concord_search::omission::Omission;
 use concord_search::readable;
@@ -64,6 +64,8 @@ mod predicates;
 mod protocol;
 mod replica;
 pub(crate) mod saved_counterexamples;
+mod schedule;
+mod script;
 mod shown;
 mod state;
 mod structural;
@@ -84,6 +86,7 @@ use extension::ProtocolExtension as _;
 use memo::Memoized;
 use outage::Outages;
 use saved_counterexamples::{IDENTICAL_CALLS, RESERVED_POINTS};
+use script::Script;
 use shown::Audience;
 
 /// A cluster of nodes that run the protocol `P`.
@@ -100,6 +103,9 @@ pub struct Cluster<P: Protocol> {
     listeners: Vec<u8>,
     outages: Outages,
     environment: Environment,
+    /// The maximum number of [preemptions](schedule), if there is one.
+    preemptions: Option<u8>,
+    script: Script<P>,
     /// Whether a message was ever merged with an equal one, which the restrictions report.
     has_merged: AtomicBool,
     /// The value of the bound [`IDENTICAL_CALLS`].
@@ -159,6 +165,8 @@ impl<P: Protocol> Cluster<P> {
             listeners: Vec::new(),
             outages: Outages::default(),
             environment: Environment::default(),
+            preemptions: None,
+            script: Script::new(Vec::new()),
             has_merged: AtomicBool::new(false),
             identical_calls: 0,
             has_changed_bounds: false,
@@ -329,6 +337,17 @@ impl<P: Protocol> Checkable for Cluster<P> {
         if self.environment.is_real {
             changeable.push((TIMER_MESSAGES, self.environment.timer_bound()));
         }
+        if self.protocol.extension().has_default_order() {
+            let preemptions = &mut self.preemptions;
+            let set = |count: u64| {
+                *preemptions = Some(u8::try_from(count).map_err(|error| error.to_string())?);
+                Ok(())
+            };
+            changeable.push((PREEMPTIONS, Bound::by(set)));
+        }
+        if self.script.exists() {
+            changeable.push((SCRIPT, self.script.bound()));
+        }
         changeable
     }
 
@@ -391,6 +410,7 @@ impl<P: Protocol> ModelExtension<Self> for Cluster<P> {
             self.listeners.clone(),
             self.outages,
             self.environment,
+            self.preemptions,
             self.identical_calls,
             self.has_changed_bounds,
         );
@@ -400,9 +420,11 @@ impl<P: Protocol> ModelExtension<Self> for Cluster<P> {
                 cluster.listeners,
                 cluster.outages,
                 cluster.environment,
+                cluster.preemptions,
                 cluster.identical_calls,
                 cluster.has_changed_bounds,
             ) = saved.clone();
+            cluster.script.reset();
             // The next search may merge nothing.
             *cluster.has_merged.get_mut() = false;
         }))
@@ -434,6 +456,7 @@ impl<P: Protocol> ModelExtension<Self> for Cluster<P> {
     ) -> Option<String> {
         cycle_start
             .and_then(|start| self.starved_timer(&states[start..], &actions[start..]))
+            .or_else(|| self.starved_step(&states[cycle_start?..]))
             .or_else(|| {
                 self.protocol
                     .extension()
@@ -446,6 +469,10 @@ impl<P: Protocol> ModelExtension<Self> for Cluster<P> {
     }
 
     fn tabling<'a>(&'a self, wanted: Wanted<'a, Self>) -> Option<Tabling<'a>> {
+        // The observer may read all of both states, so no two transitions could share its result.
+        if self.protocol.extension().observes_transitions() {
+            return None;
+        }
         let mut machine = Machine::default();
         let learner = Memoized::new(self, wanted, &mut machine);
         Some(Tabling(Box::new(learner), machine))

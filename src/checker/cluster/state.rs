@@ -15,6 +15,7 @@ use super::link_fault::SPLIT;
 use super::network::{Network, Timer};
 use super::outage::HostOutages;
 use super::protocol::{Effect, Protocol};
+use super::schedule::Schedule;
 use super::structural::structural;
 
 /// One state of a cluster. States share their parts: a transition copies only the node that acts.
@@ -40,6 +41,9 @@ pub struct State<P: Protocol> {
     pub struck: u32,
     /// The history variables, which only properties read.
     pub ghost: Arc<P::Ghost>,
+    /// Saved counterexamples omit it, so that they replay under other bounds on the order.
+    #[serde(skip)]
+    pub(super) schedule: Schedule,
 }
 
 /// The fields of a [`State`] that track clients and faults.
@@ -53,6 +57,7 @@ pub struct Counts {
     pub isolated: u8,
     /// The bit mask of the crash points that were hit; see [`State::struck`].
     pub struck: u32,
+    pub(super) schedule: Schedule,
 }
 
 /// A client's progress through its program.
@@ -113,6 +118,7 @@ structural!(State {
     isolated,
     struck,
     ghost,
+    schedule,
 } without Debug);
 structural!(Running { machine, lives });
 structural!(Stored { synced, unsynced });
@@ -243,6 +249,7 @@ impl<P: Protocol> State<P> {
             left: self.left,
             isolated: self.isolated,
             struck: self.struck,
+            schedule: self.schedule,
         }
     }
 
@@ -252,6 +259,7 @@ impl<P: Protocol> State<P> {
             left: self.left,
             isolated: self.isolated,
             struck: self.struck,
+            schedule: self.schedule,
         } = counts;
     }
 
@@ -400,7 +408,9 @@ impl<P: Protocol> Host<P> {
     }
 
     /// Returns the disk contents of a stopped node.
-    pub(super) fn stored_disk(&self) -> Option<&P::Disk> {
+    #[must_use]
+    #[doc(hidden)]
+    pub fn stored_disk(&self) -> Option<&P::Disk> {
         self.stored.as_ref().map(|stored| &stored.synced)
     }
 

@@ -15,6 +15,7 @@ use super::interruption::{Fault, Interruption};
 use super::link_fault::SPLIT;
 use super::network::{Network, Packet, Timer};
 use super::protocol::{Cause, Effect, Event, Protocol, Seen, token};
+use super::schedule::Schedule;
 use super::state::{Client, Host, State, StepEnd, Writes};
 
 /// The maximum number of effects of one step, if its publications succeed at once.
@@ -57,9 +58,22 @@ pub(super) struct Observation<'a, P: Protocol> {
 }
 
 impl<P: Protocol> Cluster<P> {
+    pub(super) fn initial_states(&self) -> Vec<State<P>> {
+        let mut states = if self.script.is_used() {
+            vec![self.scripted_start()]
+        } else {
+            self.unscripted_starts()
+        };
+        for state in &mut states {
+            state.schedule.preemptions = self.preemptions.unwrap_or(0);
+            self.protocol.extension().observe_transition(None, state);
+        }
+        states
+    }
+
     /// Returns the state in which all nodes have started. If a crash can cut a first start short, a state before those
     /// starts follows. Its paths are longer, so a shortest counterexample begins there only if it needs such a crash.
-    pub(super) fn initial_states(&self) -> Vec<State<P>> {
+    pub(super) fn unscripted_starts(&self) -> Vec<State<P>> {
         let mut states = vec![self.initial()];
         if (0..self.bounds.replicas).any(|node| self.before_first_start(node).is_some()) {
             states.push(self.start_nodes(true));
@@ -99,6 +113,7 @@ impl<P: Protocol> Cluster<P> {
             isolated: 0,
             struck: 0,
             ghost: Arc::default(),
+            schedule: Schedule::default(),
         };
         if self.bounds.started {
             for node in 0..self.bounds.replicas {
@@ -120,7 +135,13 @@ impl<P: Protocol> Cluster<P> {
 
     /// Returns the state after `action`, or `None` if the action is not enabled in `last`.
     pub(super) fn execute(&self, last: &State<P>, action: &Action<P>) -> Option<State<P>> {
-        self.execute_in(last, action, Workload::Programs)
+        let schedule = self.schedule_after(last, action)?;
+        let mut next = self.execute_in(last, action, Workload::Programs)?;
+        next.schedule = schedule;
+        self.protocol
+            .extension()
+            .observe_transition(Some(last), &mut next);
+        Some(next)
     }
 
     /// Returns the state after `action`, or `None` if `workload` does not enable the action in `last`.

@@ -852,8 +852,7 @@ impl<M: Searchable> Check<M> {
     /// a terminal state or a fair cycle violates them. [`Checked::sampled`] counts the walks that do not settle.
     ///
     /// The live replicas of a CRDT or of nodes cannot evaluate a property that you add to the `Check`. Walks through
-    /// the model's states therefore come first, and check such invariants and `sometimes` properties. The report names
-    /// an added liveness property as not checked.
+    /// the model's states therefore come first, and check such properties.
     ///
     /// With [`Check::only`], the simulation ends at a violation of that property. An exception is still reported, but
     /// ends only its own walk.

@@ -17,7 +17,7 @@ use concord_search::readable::{self, MAX_COLUMNS, wrap_list};
 use concord_search::sampling::Sampling;
 use stateright::Model;
 
-use super::findings::{Findings, Job};
+use super::findings::{Finding, Findings, Job, measured};
 use super::report::{PropertyVerdict, Run, Strategy};
 use super::vacuity;
 
@@ -57,8 +57,8 @@ pub struct Path<M: Model> {
 }
 
 impl<M: Model> Checked<M> {
-    /// Returns the number of distinct states found. If a [pair invariant](Assurance::proof) has verified the
-    /// properties, the search may have found only some of the states.
+    /// Returns the number of distinct states found. It is 0 if a [pair invariant](Assurance::proof) has
+    /// replaced the search.
     #[must_use]
     pub fn states(&self) -> usize {
         self.summary.run.states
@@ -129,6 +129,31 @@ impl<M: Model> Checked<M> {
     #[must_use]
     pub fn findings(&self) -> &[Saved] {
         &self.summary.run.findings
+    }
+
+    /// Returns the greatest value of a quantity of nodes, or `None` if the check has not measured one with this name. It is
+    /// exact if the check holds and is not [sampled](Checked::is_sampled).
+    #[must_use]
+    pub fn maximum(&self, name: &str) -> Option<u64> {
+        let mut maxima = self.summary.run.maxima.iter();
+        maxima.find(|it| it.name == name).map(|it| it.value)
+    }
+
+    /// Returns the run, and the counterexample of each violated property.
+    pub(crate) fn into_run(self) -> (Run, Vec<Saved>) {
+        let Summary { run, details, .. } = self.summary;
+        let violated = run
+            .properties
+            .iter()
+            .zip(details)
+            .filter(|(it, _)| it.verdict == Verdict::Violated);
+        let paths = violated.filter_map(|(_, details)| details.path);
+        let saved = paths.map(|(counterexample, explanation)| Saved {
+            counterexample,
+            explanation: Some(explanation),
+        });
+        let saved = saved.collect();
+        (run, saved)
     }
 
     /// Returns the verdict on a property.
@@ -242,7 +267,7 @@ impl<M: Searchable> Checked<M> {
                 variant: None,
             };
             let (model, findings) = check(job)?;
-            let paths = Vec::from_iter(findings.properties.iter().map(|finding| {
+            let paths = Vec::from_iter(judged(&model, &findings).map(|finding| {
                 let path = DetachedPath::new(&model, finding.path.as_ref()?);
                 Some((path, finding.cycle_start))
             }));
@@ -277,9 +302,17 @@ impl<M: Searchable> Checked<M> {
     }
 }
 
+/// Returns the findings that get a verdict, which those of quantities do not.
+fn judged<'a>(
+    model: &'a Description<'_>,
+    findings: &'a Findings,
+) -> impl Iterator<Item = &'a Finding> {
+    (findings.properties.iter()).filter(|it| measured(model, it.property.doc.name).is_none())
+}
+
 impl Summary {
     fn new(model: &Description<'_>, job: Job<'_>, findings: Findings) -> Self {
-        let details = findings.properties.iter().map(|finding| {
+        let details = judged(model, &findings).map(|finding| {
             // Explaining the path to a witness, which is never shown, can cost more than a small search.
             let is_shown = matches!(finding.verdict, Verdict::Violated | Verdict::Unknown);
             let shown = finding.path.as_ref().filter(|_| is_shown);
@@ -354,9 +387,13 @@ impl Display for Summary {
         if let Some(why) = &self.run.error {
             return writeln!(f, "{model}: error: {why}");
         }
-        write!(f, "{model}: {states} states, {transitions} transitions")?;
-        if self.has_depth {
-            write!(f, ", depth {depth}")?;
+        if self.run.strategy == Strategy::Pairs && *states == 0 {
+            write!(f, "{model}: a pair invariant has replaced the search")?;
+        } else {
+            write!(f, "{model}: {states} states, {transitions} transitions")?;
+            if self.has_depth {
+                write!(f, ", depth {depth}")?;
+            }
         }
         writeln!(f)?;
         if self.run.has(Verdict::Holds) || !self.run.has(Verdict::Violated) {
@@ -411,6 +448,9 @@ impl Display for Summary {
         }
         for (property, details) in self.run.properties.iter().zip(&self.details) {
             details.write(f, property, &self.run)?;
+        }
+        for maximum in &self.run.maxima {
+            writeln!(f, "  {maximum}")?;
         }
         if let Some(assumption) = self.assumption {
             writeln!(f, "liveness: {assumption}")?;
@@ -471,6 +511,9 @@ impl Details {
             (property.verdict, run.within_steps())
         {
             write!(f, " within {}", readable::counted(steps, "step"))?;
+        }
+        if let Some(walks) = property.walks {
+            write!(f, " ({walks})")?;
         }
         let cause = self.path.as_ref().map_or("", |(_, it)| &it.cause);
         let mut why = property.why.as_deref();

@@ -14,6 +14,11 @@ use stateright::Model;
 
 use super::check::Check;
 
+/// The statement of a quantity.
+pub(crate) const QUANTITY: &str = "A check reports the greatest value of this quantity. With the bound `below`, it must stay below that.";
+/// The error for a quantity in a search that keeps no greatest value.
+pub(crate) const NEEDS_MEMORY: &str = "`maximize` needs a search in the memory of one process; elsewhere, --bound below=N checks that a quantity stays below N";
+
 /// The further methods with which nodes, data types and the built-in models configure their checks.
 pub trait CheckExtension<M: Model> {
     /// Starts the [precompiled](Check::precompiled) check of a model that contains this one. It keeps only the
@@ -134,7 +139,7 @@ impl<M: Model + 'static> CheckExtension<M> for Check<M> {
             let limit = limit.load(Relaxed);
             limit == 0 || value < limit
         })
-        .stated("A check reports the greatest value of this quantity. With the bound `below`, it must stay below that.")
+        .stated(QUANTITY)
     }
 
     fn weakly_fair_in<K: Clone + Eq + Hash + Debug + Send + Sync + 'static>(

@@ -9,13 +9,14 @@ use concord_search::error::SearchError;
 use concord_search::invalid::is_endless;
 use concord_search::limits::Stop;
 use concord_search::model::{
-    Bounds, COMPUTABLE, Description, Kind, NO_DEADLOCK, PropertyInfo, Verdict,
+    Bounds, COMPUTABLE, Description, Kind, NO_DEADLOCK, PREEMPTIONS, PropertyInfo, Quantity,
+    Verdict,
 };
 use concord_search::proof::Proof;
 use concord_search::simulator::Activity;
 
 use super::plan::Change;
-use super::report::{Maximum, PropertyVerdict, Reference, Run, Strategy};
+use super::report::{Frequency, Maximum, PropertyVerdict, Reference, Run, Strategy};
 use super::vacuity::{self, COMPARED};
 
 /// The model and variant that a run checks.
@@ -53,6 +54,8 @@ pub(crate) struct Findings {
     pub(crate) run: Run,
     /// Whether the depth of `run` is that of the model. A large pass may not know it.
     pub(super) has_depth: bool,
+    /// Whether the counts of `run` are those of a short search that has only found the witnesses of a proof.
+    pub(super) has_partial_counts: bool,
     /// The bounds in which the model of the paths differs from the user's.
     pub(crate) changes: Vec<Change>,
     /// The limit that has ended a second search before its own maximum, and the bound of that search.
@@ -98,6 +101,7 @@ pub(crate) struct Finding {
     pub(super) is_spurious: bool,
     /// Why the property is undecided, or how the model's code failed.
     pub(crate) why: Option<String>,
+    pub(super) walks: Option<Frequency>,
 }
 
 impl Finding {
@@ -111,6 +115,7 @@ impl Finding {
             discovery: None,
             is_spurious: false,
             why: None,
+            walks: None,
         }
     }
 
@@ -153,6 +158,7 @@ impl Findings {
         Findings {
             run,
             has_depth: true,
+            has_partial_counts: false,
             changes: Vec::new(),
             partial_search: None,
             unfinished: Vec::new(),
@@ -228,6 +234,9 @@ impl Findings {
     /// Adds the findings of random walks, which can only violate or reach a property. The counts stay as they are.
     pub(super) fn merge(&mut self, mut walked: Findings) {
         self.take_audits(&mut walked);
+        // Only the walks on live replicas have findings, so those through the states must not replace them.
+        let replaces_walks = walked.run.has_live_walks()
+            || walked.run.sampled.is_some() && !self.run.has_live_walks();
         for mut new in walked.properties {
             let name = new.property.doc.name;
             let Some(known) = self
@@ -243,10 +252,16 @@ impl Findings {
             checked_by.append(&mut new.checked_by);
             checked_by.sort_unstable();
             checked_by.dedup();
+            let walks = known
+                .walks
+                .into_iter()
+                .chain(new.walks)
+                .max_by_key(|it| it.total);
             if new.verdict != Verdict::Unknown && new.verdict != known.verdict {
                 *known = new;
             }
             known.checked_by = checked_by;
+            known.walks = walks;
         }
         if self.run.stop.is_none() || walked.run.stop == Some(Stop::Interrupt) {
             self.run.stop = walked.run.stop;
@@ -254,7 +269,7 @@ impl Findings {
         self.activity.merge(&walked.activity);
         self.met.extend(walked.met);
         self.run.omissions.extend(walked.run.omissions);
-        if walked.run.sampled.is_some() {
+        if replaces_walks {
             self.run.sampled = walked.run.sampled;
             self.run.findings = walked.run.findings;
         }
@@ -324,14 +339,12 @@ impl Findings {
         for finding in self.properties {
             let property = &finding.property;
             let name = property.doc.name;
-            let mut quantities = model.schema().quantities.iter();
-            if let Some(quantity) =
-                quantities.find(|it| it.name == name && it.limit.load(Relaxed) == 0)
-            {
+            if let Some(quantity) = measured(model, name) {
+                let is_exact = finding.verdict == Verdict::Holds && run.unfinished_search.is_none();
                 run.maxima.extend((run.states > 0).then(|| Maximum {
                     name,
                     value: quantity.greatest.load(Relaxed),
-                    is_exact: finding.verdict == Verdict::Holds,
+                    is_exact,
                     execution: None,
                     file: None,
                 }));
@@ -359,8 +372,15 @@ impl Findings {
                 }),
                 checked_by: finding.checked_by.into_iter().map(Into::into).collect(),
                 why: finding.why,
+                walks: finding.walks,
             });
             run.counterexamples.extend(found);
+        }
+        if self.has_partial_counts {
+            run.states = 0;
+            run.transitions = 0;
+            run.depth = 0;
+            run.states_per_second = 0;
         }
         let checked_by = run.checked_by();
         if let Some(assurance) = &mut run.assurance {
@@ -373,13 +393,21 @@ impl Findings {
             .retain(|_, count| *count > 0 || model.schema().is_strict);
         // A data type that was never compared is not wrong, so it is inconclusive, as in `Convergence::run`.
         let uncompared = vacuity::unreached(COMPARED).name;
+        // If the check has chosen the bound, a witness may only need more preemptions.
+        let is_narrowed = self.changes.iter().any(|(name, _)| *name == PREEMPTIONS);
         for omission in run.omissions.clone() {
-            if omission.is_allowed || omission.name == uncompared {
+            if omission.is_allowed || omission.name == uncompared || is_narrowed {
                 run.excuse(&omission);
             }
         }
         run
     }
+}
+
+/// Returns the quantity with this name, unless a bound has made it an invariant.
+pub(super) fn measured<'a>(model: &'a Description<'_>, name: &str) -> Option<&'a Quantity> {
+    let mut quantities = model.schema().quantities.iter();
+    quantities.find(|it| it.name == name && it.limit.load(Relaxed) == 0)
 }
 
 impl Run {

@@ -32,7 +32,9 @@ use concord_search::model::Description;
 pub use backend::Backend;
 pub use findings::Job;
 pub use plan::OpenCheck;
-pub use report::{Judgement, Maximum, PropertyVerdict, Reference, Report, Run, Strategy};
+pub use report::{
+    Frequency, Judgement, Maximum, PropertyVerdict, Reference, Report, Run, Strategy,
+};
 pub use shape::shape;
 pub use simulation::recheck::{Case, recheck};
 pub use simulation::{Coverage, Walks};

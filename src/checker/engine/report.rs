@@ -1,13 +1,14 @@
 //! The result of a run, and the report on several runs. Their JSON form is `concord.check/1`.
 
 use std::collections::BTreeMap;
+use std::fmt::{self, Display};
 
 use concord_search::assurance::Assurance;
 use concord_search::counterexample::explanation::{Explanation, Saved};
 use concord_search::counterexample::format::{CORRECT, Counterexample, Origin, run_name};
 use concord_search::diagnostics::{AuditReport, Diagnosis};
 use concord_search::limits::{Notice, Stop};
-use concord_search::model::{Bounds, FairKinds, Kind, Verdict};
+use concord_search::model::{Bounds, FairKinds, Kind, PREEMPTIONS, Verdict};
 use concord_search::omission::{self, Omission};
 use concord_search::readable;
 use concord_search::sampling::Sampling;
@@ -89,6 +90,28 @@ pub struct PropertyVerdict {
     /// Why the property is undecided, or how the model's code failed.
     #[serde(skip)]
     pub why: Option<String>,
+    /// For a `sometimes` property that random walks have checked, how many of them have reached it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub walks: Option<Frequency>,
+}
+
+/// The share of some random walks that have reached a witness.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Frequency {
+    pub reached: u64,
+    pub total: u64,
+}
+
+/// Writes a text such as `3 of 500 walks`.
+impl Display for Frequency {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} of {}",
+            self.reached,
+            readable::counted(self.total as usize, "walk")
+        )
+    }
 }
 
 /// The greatest value of a quantity in the states of a run.
@@ -105,6 +128,22 @@ pub struct Maximum {
     pub execution: Option<Saved>,
     /// The file that the execution was saved to, if any.
     pub file: Option<String>,
+}
+
+impl Display for Maximum {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let extent = if self.is_exact {
+            "exact within the bounds"
+        } else {
+            "the greatest seen, not a bound"
+        };
+        write!(
+            f,
+            "the maximum of {} is {} ({extent})",
+            readable::visible(self.name),
+            self.value
+        )
+    }
 }
 
 fn step_texts<S: Serializer>(execution: &Option<Saved>, serializer: S) -> Result<S::Ok, S::Error> {
@@ -130,7 +169,8 @@ pub struct Run {
     pub strategy: Strategy,
     /// The number of threads used.
     pub threads: usize,
-    /// The number of unique states that were visited.
+    /// The number of unique states that were visited. It is 0 if a pair invariant has replaced the search, as are the
+    /// transitions and the depth.
     pub states: usize,
     /// The number of transitions: the enabled actions, summed over all expanded states.
     pub transitions: u64,
@@ -276,9 +316,11 @@ impl Run {
         };
         let mut bounds = self.bounds.clone();
         if let Some(proof) = &assurance.proof {
-            // A pair invariant also covers any number of messages of a timer.
+            // A pair invariant also covers every order, and any number of messages of a timer.
             bounds.retain(|name, _| {
-                !proof.unbounded.contains(&name.as_str()) && name != "timer_messages"
+                !proof.unbounded.contains(&name.as_str())
+                    && name != "timer_messages"
+                    && name != PREEMPTIONS
             });
         }
         if assurance.induction.is_some() {
@@ -311,8 +353,13 @@ impl Run {
     /// Returns the line that says why a run with a complete search is [sampled](Run::is_sampled).
     pub fn unfinished_line(&self) -> Option<String> {
         let bounds = self.unfinished_search.as_ref()?;
+        let remedy = if bounds.starts_with(PREEMPTIONS) {
+            "; set that bound, or choose the method `search` for every order"
+        } else {
+            ""
+        };
         Some(format!(
-            "only sampled beyond that: a search with {bounds} exceeds the default extent"
+            "only sampled beyond that: a search with {bounds} exceeds the default extent{remedy}"
         ))
     }
 

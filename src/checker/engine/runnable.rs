@@ -19,6 +19,7 @@ use super::backend::Backend;
 #[cfg(doc)]
 use super::check::Check;
 use super::checked::Checked;
+use super::extension::NEEDS_MEMORY;
 use super::plan::{Change, OpenCheck, Plan};
 use super::run::Search;
 
@@ -116,6 +117,9 @@ impl<M: Searchable> Runnable<M> {
 
 impl<M: Searchable> Setup<M> {
     fn run_on(self, backend: Backend) -> Result<Checked<M>, SearchError> {
+        if !self.definition.quantities.is_empty() && !matches!(backend, Backend::Memory) {
+            return Err(SearchError::invalid(NEEDS_MEMORY));
+        }
         Checked::of(self.definition.name.clone(), move |job| {
             let mut model = Typed::owned(self.model, self.definition);
             let mut search = Search::new(job, &self.limits, &*self.observer);

@@ -13,6 +13,7 @@ use concord_search::omission::Omission;
 
 use super::named::Named;
 use super::{Budget, CheckOptions, Subject as _};
+use crate::engine::extension::{NEEDS_MEMORY, QUANTITY};
 use crate::engine::{Backend, OpenCheck, Run, vacuity};
 
 /// The rules that relate the bounds of a question's models.
@@ -120,16 +121,16 @@ impl Named {
     }
 
     fn objection(&self, budget: Budget, backend: &Backend) -> Option<String> {
-        let question = self.question.as_ref()?;
+        let measures = self.properties.iter().any(|it| it.statement == QUANTITY);
+        if self.question.is_none() && !measures {
+            return None;
+        }
         let bounds = self.bounds(budget);
         let is_measuring = bounds.get(BELOW).is_some_and(|limit| *limit == 0);
         if is_measuring && !matches!(backend, Backend::Memory) {
-            return Some(format!(
-                "`maximize` needs a search in the memory of one process; elsewhere, --bound {BELOW}=N checks that a \
-                 quantity stays below N"
-            ));
+            return Some(NEEDS_MEMORY.to_owned());
         }
-        question.shared.rules.objection(&bounds)
+        self.question.as_ref()?.shared.rules.objection(&bounds)
     }
 
     /// Checks the correct model or a variant. Within a command, a model of a question is checked only once.

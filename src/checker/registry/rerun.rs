@@ -7,7 +7,7 @@ use concord_search::counterexample::walk::explain_found;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::limits::Limits;
-use concord_search::model::{Bounds, DEPTH, Description, NO_COMPARISONS, NO_DEADLOCK};
+use concord_search::model::{Bounds, DEPTH, Description, NO_COMPARISONS, NO_DEADLOCK, PREEMPTIONS};
 use concord_search::readable;
 
 use super::Budget;
@@ -208,7 +208,7 @@ impl Named {
                 .bounds
                 .extend(implied_bound(&found.bounds, &changes));
             // A model lists these bounds only once they are set, so they are not among the differences.
-            for name in [OVERTAKEN, NO_COMPARISONS, DEPTH] {
+            for name in [OVERTAKEN, NO_COMPARISONS, DEPTH, PREEMPTIONS] {
                 if let Some(count) = found.bounds.get(name).and_then(|it| it.as_u64()) {
                     settings.bounds.push((name.to_owned(), count));
                 }

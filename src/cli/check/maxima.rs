@@ -4,7 +4,6 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use concord_checker::engine::{Maximum, Run};
-use concord_search::readable::visible;
 
 use crate::text::{BOLD, Layout, WRITABLE, counted, explained, shell_word};
 
@@ -16,7 +15,7 @@ pub(crate) fn text(runs: &[Run], layout: Option<Layout<'_>>, out: Option<&Path>)
     let mut text = String::new();
     for run in runs {
         for maximum in &run.maxima {
-            let line = format!("{BOLD}{}{BOLD:#}: {}", run.name(), heading(maximum));
+            let line = format!("{BOLD}{}{BOLD:#}: {maximum}", run.name());
             let Some(layout) = layout else {
                 writeln!(text, "{line}").expect(WRITABLE);
                 continue;
@@ -32,16 +31,6 @@ pub(crate) fn text(runs: &[Run], layout: Option<Layout<'_>>, out: Option<&Path>)
         text.push('\n');
     }
     text
-}
-
-fn heading(maximum: &Maximum) -> String {
-    let name = visible(maximum.name);
-    let extent = if maximum.is_exact {
-        "exact within the bounds"
-    } else {
-        "the greatest seen, not a bound"
-    };
-    format!("the maximum of {name} is {} ({extent})", maximum.value)
 }
 
 fn execution(maximum: &Maximum, layout: Layout<'_>) -> String {

@@ -18,7 +18,7 @@ use crate::visited::{UNKNOWN, Visited};
 pub struct Budgets {
     /// The id of the value without its budgets.
     pub base: u32,
-    pub left: [u8; 10],
+    pub left: [u8; 11],
 }
 
 impl Budgets {

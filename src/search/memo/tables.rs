@@ -72,9 +72,11 @@ pub(super) struct Batch {
     /// The result of each lookup, or [`OPEN`] if it is not memoized yet.
     pub(super) answers: Vec<u32>,
     active: Vec<Active>,
-    /// A one-entry cache per state: the index of the last [`View::Answer`] that was tested, and its value.
-    derived: Vec<Option<(u8, u32)>>,
+    derived: Vec<Derived>,
 }
+
+/// A cache for one state: the index and the value of the last two [`View::Answer`]s that were tested.
+type Derived = [Option<(u8, u32)>; 2];
 
 /// An unfinished lookup, which has reached a branch of its decision tree.
 #[derive(Clone, Copy)]
@@ -164,7 +166,7 @@ impl Tables {
     fn finish(&self, batch: &mut Batch, rows: &[u32], width: usize) {
         let (answers, mut active) = (&mut *batch.answers, &mut *batch.active);
         batch.derived.clear();
-        batch.derived.resize(rows.len() / width, None);
+        batch.derived.resize(rows.len() / width, [None; 2]);
         while !active.is_empty() {
             let mut len = 0;
             for at in 0..active.len() {
@@ -193,7 +195,7 @@ impl Tables {
     /// Descends a decision tree through the branches that have child arrays. Returns the hash table key of the next
     /// node, or `None` at a leaf or a miss.
     #[inline(always)]
-    fn descend(&self, node: &mut u32, row: &[u32], last: &mut Option<(u8, u32)>) -> Option<u64> {
+    fn descend(&self, node: &mut u32, row: &[u32], last: &mut Derived) -> Option<u64> {
         while (BRANCH..OPEN).contains(node) {
             let branch = *node & !BRANCH;
             let value = match self.views[usize::from(self.tests[branch as usize])] {
@@ -215,11 +217,14 @@ impl Tables {
     /// Returns the computed value that a branch tests, such as a nested lookup, or [`OPEN`] after a miss. `last` caches
     /// it.
     #[inline(never)]
-    fn derived(&self, branch: u32, row: &[u32], last: &mut Option<(u8, u32)>) -> u32 {
+    fn derived(&self, branch: u32, row: &[u32], last: &mut Derived) -> u32 {
         let view = self.tests[branch as usize];
-        last.take_if(|(other, _)| *other != view);
-        let look_up = || self.view(view, &mut RowLookup::about(row)).unwrap_or(OPEN);
-        last.get_or_insert_with(|| (view, look_up())).1
+        if let Some((_, value)) = last.iter().flatten().find(|(other, _)| *other == view) {
+            return *value;
+        }
+        let value = self.view(view, &mut RowLookup::about(row)).unwrap_or(OPEN);
+        *last = [Some((view, value)), last[0]];
+        value
     }
 
     /// Looks up each memoized function for every state in `rows`. The results in `batch` are grouped by function.

@@ -21,6 +21,10 @@ pub(super) const MAX_PREDICATES: u32 = u64::BITS;
 
 /// The name of the bound on the steps from an initial state, which every model has unless it uses the name itself.
 pub const DEPTH: &str = "depth";
+/// The name of the bound on the departures from a default order of steps. Nodes list it only once it is set.
+pub const PREEMPTIONS: &str = "preemptions";
+/// The name of the bound on the steps of a script with which every execution of nodes begins.
+pub const SCRIPT: &str = "script";
 
 /// A model's name, property metadata and bounds, independent of its state and action types.
 #[derive(Default)]
@@ -64,6 +68,19 @@ pub struct Schema {
 
 impl Schema {
     /// Starts over with the model's name and declared bounds.
+    /// Returns the number of steps with which a script begins every execution.
+    pub fn scripted_steps(&self) -> usize {
+        let steps = self.simulator.as_ref().and(self.bounds.get(SCRIPT));
+        steps.and_then(|it| it.as_u64()).unwrap_or(0) as usize
+    }
+
+    /// Returns the source of live executions, unless a script must precede them, which only the states can follow.
+    pub fn live_simulator(&self) -> Option<&dyn Simulator> {
+        self.simulator
+            .as_deref()
+            .filter(|_| self.scripted_steps() == 0)
+    }
+
     pub(super) fn reset(&mut self, name: &str, declared: Option<&dyn Declared>) {
         *self = Schema {
             name: name.to_owned(),

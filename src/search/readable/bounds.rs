@@ -2,6 +2,8 @@
 
 use serde_json::{Map, Value};
 
+use crate::model::PREEMPTIONS;
+
 /// Returns bounds as `crashes=1 replicas=3`. Omits those that have their default value.
 #[must_use]
 pub fn bounds(bounds: &Map<String, Value>) -> String {
@@ -26,6 +28,8 @@ fn is_default(bound: &str, value: &Value) -> bool {
         ("links", Value::String(links)) => links == "concurrent",
         ("publications", Value::String(publications)) => publications == "awaited",
         ("timers", Value::String(timers)) => timers == "anytime",
+        // Without this bound, there can be any number of preemptions.
+        (PREEMPTIONS, _) => false,
         _ => *value == 0 || *value == false,
     }
 }

@@ -16,6 +16,8 @@ pub struct View(u8);
 pub const MAX_NODES: usize = 8;
 
 const N: u8 = MAX_NODES as u8;
+/// The number of the views that belong to no node.
+const SINGLE: u8 = 14;
 
 impl View {
     /// The view of the history variables.
@@ -38,45 +40,53 @@ impl View {
     pub const NEXT_PAIR: View = View(8);
     /// The view of which message faults still have a budget.
     pub const MESSAGE_FAULTS: View = View(9);
+    /// The view of all counts together with the schedule.
+    pub const SCHEDULED_COUNTS: View = View(10);
+    /// The view of the position in the script, and of whether a preemption is left.
+    pub const FREEDOM: View = View(11);
+    /// The view of the part of the schedule that selects the default step.
+    pub const TURN: View = View(12);
+    /// The view of the next step of the default order.
+    pub const NEXT_STEP: View = View(13);
 
     /// Returns the view of a node and its disk.
     #[inline]
     pub const fn host(node: usize) -> View {
-        View(10 + node as u8)
+        View(SINGLE + node as u8)
     }
 
     /// Returns the view of the messages in flight to a node.
     #[inline]
     pub const fn inbox(node: usize) -> View {
-        View(10 + N + node as u8)
+        View(SINGLE + N + node as u8)
     }
 
     /// Returns the view of a node's durable disk contents.
     #[inline]
     pub const fn disk(node: usize) -> View {
-        View(10 + 2 * N + node as u8)
+        View(SINGLE + 2 * N + node as u8)
     }
 
     /// Returns the view of whether a node is running or within a step, and of its outages.
     #[inline]
     pub const fn runs(node: usize) -> View {
-        View(10 + 3 * N + node as u8)
+        View(SINGLE + 3 * N + node as u8)
     }
 
     /// Returns the view of the senders of the messages in flight to a node.
     #[inline]
     pub const fn senders(node: usize) -> View {
-        View(10 + 4 * N + node as u8)
+        View(SINGLE + 4 * N + node as u8)
     }
 
-    /// Returns the view of the senders from which a node can receive a message now.
+    /// Returns the view of the senders from which a node can receive a message now, or of its first default step.
     #[inline]
     pub const fn takes(node: usize) -> View {
-        View(10 + 5 * N + node as u8)
+        View(SINGLE + 5 * N + node as u8)
     }
 
     /// The number of views.
-    pub const COUNT: usize = 10 + 6 * MAX_NODES;
+    pub const COUNT: usize = SINGLE as usize + 6 * MAX_NODES;
 
     /// Returns the index of this view.
     #[inline]

@@ -126,6 +126,11 @@ pub trait Simulator: Send + Sync {
     /// Returns the default extent of a check whose workload has no bound.
     fn work(&self) -> Work;
 
+    /// Returns whether the model accepts the bound [`PREEMPTIONS`](crate::model::PREEMPTIONS).
+    fn has_default_order(&self) -> bool {
+        false
+    }
+
     /// Returns the number of walks that the user wants after the search of a bounded workload.
     fn requested_walks(&self) -> u64 {
         0

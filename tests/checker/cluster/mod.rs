@@ -824,36 +824,6 @@ fn properties_can_read_state_fields_directly() {
     assert_eq!(outcome.properties.len(), 5);
 }
 
-#[test]
-fn state_can_be_constructed_and_destructured() {
-    let model = toy(Register::CORRECT, bounds(&[1], Faults::default()));
-    let state = initial(&model);
-    let cut_off = State {
-        isolated: 2,
-        ..state.clone()
-    };
-    assert!(!model.all_connected(&cut_off));
-    let State {
-        hosts,
-        network,
-        clients,
-        left,
-        isolated,
-        struck,
-        ghost,
-    } = cut_off;
-    let rebuilt = State::<Register> {
-        hosts,
-        network,
-        clients,
-        left,
-        isolated: isolated & !2,
-        struck,
-        ghost,
-    };
-    assert_eq!(rebuilt, state);
-}
-
 /// The `{:#?}` text of a state is readable without the cluster's own display methods.
 #[test]
 fn alternate_debug_format_names_nodes_and_messages() {

@@ -12,8 +12,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use concord_search::memo::{
-    Decoder, Entry, Learner, Machine, Missing, Move, NewValue, Question, RowLookup, Sample,
-    View as Seen,
+    Decoder, Entry, Interner, Learner, Machine, Missing, Move, NewValue, Question, RowLookup,
+    Sample, View as Seen,
 };
 use concord_search::model::{Condition, Wanted};
 use concord_search::reads::cluster::{View, add_view, note, reads_of};
@@ -28,6 +28,7 @@ use super::extension::ProtocolExtension as _;
 use super::interruption::Interruption;
 use super::network::{Packet, Timer};
 use super::protocol::{Cause, Protocol};
+use super::schedule::{Next, Ready, Role};
 use super::state::Host;
 use super::transition::{Observation, Step, first_pair};
 use parts::{LoadedState, Parts};
@@ -44,9 +45,13 @@ pub(super) struct Memoized<'a, P: Protocol> {
     loaded: LoadedState<P>,
     asks: HashMap<Question, Rc<ComputationOf<P>>>,
     questions: HashMap<Rc<ComputationOf<P>>, Question, FixedState>,
-    /// The ids of the memoized transitions (moves), keyed by action, node state, number of calls made and owning
-    /// timer. A node's step depends on nothing else, unless it receives a query's answer.
-    moves: HashMap<MoveKey<P>, u32, FixedState>,
+    /// The ids of the memoized transitions (moves) and of their events, keyed by action, node state, number of calls
+    /// made, owning timer, position in the script and role. A move depends on nothing else, unless it answers a query.
+    moves: HashMap<MoveKey<P>, (u32, u32), FixedState>,
+    /// The values of [`View::NEXT_STEP`].
+    next_steps: Interner<Next>,
+    /// The values of [`View::takes`] under a bound on preemptions.
+    ready_steps: Interner<Ready>,
     events: Vec<Option<Rc<Event<P>>>>,
     survey: Question,
 }
@@ -70,8 +75,8 @@ enum Computation<A, Q, M> {
     Crashes(u32),
     /// Computes a node's inbox after this network change.
     Inbox(u8, NetworkChange<M>),
-    /// Computes the client progress and fault counts after this change.
-    Counts(CountsChange),
+    /// Computes the client progress and fault counts after this change, and the schedule after an action with this role.
+    Counts(CountsChange, Option<Role>),
     /// Computes the history variables after the memoized transition with this id.
     Ghost(u32),
     /// Computes the history variables after the loss of this copy of a message.
@@ -80,15 +85,18 @@ enum Computation<A, Q, M> {
     Survey,
     /// Computes which nodes have sent messages that are in flight ([`View::SENDERS`]).
     Senders,
-    /// Computes the senders from which a node can receive a message now ([`View::takes`]).
+    /// Computes the senders from which a node can receive a message now or, under a bound on preemptions, its first
+    /// default step ([`View::takes`]).
     Takes(u8),
+    /// Computes the next step of the default order ([`View::NEXT_STEP`]).
+    NextStep,
     /// Computes the first pair of nodes with a deliverable message ([`View::NEXT_PAIR`]), or 0 if there is none.
     NextPair,
     /// Evaluates the property predicates in this bit mask.
     Holds(u64),
 }
 
-type MoveKey<P> = (Action<P>, u32, u8, Option<Timer>);
+type MoveKey<P> = (Action<P>, u32, u8, Option<Timer>, u16, Option<Role>);
 
 type ComputationOf<P> = Computation<Action<P>, <P as Protocol>::Query, <P as Protocol>::Message>;
 
@@ -151,6 +159,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             asks: HashMap::new(),
             questions: HashMap::default(),
             moves: HashMap::default(),
+            next_steps: Interner::default(),
+            ready_steps: Interner::default(),
             events: Vec::new(),
             survey: 0,
         };
@@ -164,6 +174,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         memo.show(View::SENDERS, senders, machine);
         let pair = memo.ask(Computation::NextPair, machine);
         memo.show(View::NEXT_PAIR, pair, machine);
+        let next_step = memo.ask(Computation::NextStep, machine);
+        memo.show(View::NEXT_STEP, next_step, machine);
         let first = each().map(Computation::Node);
         let first = first
             .chain([Computation::Calls])
@@ -230,24 +242,57 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         Some(((pair >> 8) as u8, pair as u8))
     }
 
-    /// Returns the id of the list of the `nested` lists, followed by actions that are enabled in the loaded state.
+    /// Returns the next step of the default order in the loaded state, and adds that to `reads`.
+    fn next_step(&mut self, reads: &mut Vec<u8>, machine: &mut Machine) -> Next {
+        add_read(reads, View::NEXT_STEP);
+        let number = self.view(View::NEXT_STEP, &self.loaded.row.clone(), machine);
+        self.next_steps[number]
+    }
+
+    /// Returns whether the schedule of the loaded state allows an action, and adds the views that decide this to `reads`.
+    fn allows(&mut self, action: &Action<P>, reads: &mut Vec<u8>, machine: &mut Machine) -> bool {
+        add_read(reads, View::FREEDOM);
+        let (cluster, state) = (self.cluster, &self.loaded.state);
+        match cluster.role(state, action) {
+            Some(Role::Scripted) => action == cluster.scripted_action(state),
+            Some(role) if state.schedule.preemptions == 0 => {
+                !role.preempts(self.next_step(reads, machine))
+            }
+            _ => true,
+        }
+    }
+
+    /// Returns the id of the list of the `nested` lists, followed by the actions of the loaded state that its schedule
+    /// allows. Also returns `reads`, with the views that the schedule has needed.
     fn list(
         &mut self,
         nested: Vec<ComputationOf<P>>,
         actions: Vec<Action<P>>,
+        mut reads: Vec<u8>,
         machine: &mut Machine,
-    ) -> u32 {
+    ) -> (u32, Vec<u8>) {
+        let cluster = self.cluster;
         let mut entries = Vec::new();
         for asks in nested {
             entries.push(Entry::List(self.ask(asks, machine)));
         }
         for action in actions {
-            entries.push(Entry::Move(self.move_of(action, machine)));
+            if self.allows(&action, &mut reads, machine) {
+                entries.push(Entry::Move(self.move_of(action, machine).0));
+            } else if let state = &self.loaded.state
+                && state.schedule.scripted > 0
+                && action == *cluster.scripted_action(state).step()
+            {
+                // The script cuts this step short, and such transitions are listed only through the whole step.
+                let (_, event) = self.move_of(action, machine);
+                entries.push(Entry::List(self.ask(Computation::Crashes(event), machine)));
+            }
         }
-        machine.add_list(&entries)
+        (machine.add_list(&entries), reads)
     }
 
-    fn move_of(&mut self, action: Action<P>, machine: &mut Machine) -> u32 {
+    /// Returns the ids of an action's move in the loaded state, and of its event.
+    fn move_of(&mut self, action: Action<P>, machine: &mut Machine) -> (u32, u32) {
         let cluster = self.cluster;
         let host = cluster
             .actor(&action)
@@ -258,7 +303,16 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             _ => 0,
         };
         let owner = cluster.owner(&self.loaded.state, &action);
-        let key = (action, host.map_or(0, |(_, host)| host), made, owner);
+        let scripted = self.loaded.state.schedule.scripted;
+        let role = cluster.role(&self.loaded.state, &action);
+        let key = (
+            action,
+            host.map_or(0, |(_, host)| host),
+            made,
+            owner,
+            scripted,
+            role,
+        );
         if let Some(known) = self.moves.get(&key) {
             return *known;
         }
@@ -277,9 +331,10 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                 cluster.whole(&self.loaded.state.hosts[node], action, step)
             }
         };
+        let event = self.events.len() as u32;
         let added = self.add(action, action.clone(), change, step, None, machine);
-        self.moves.insert(key, added);
-        added
+        self.moves.insert(key, (added, event));
+        (added, event)
     }
 
     /// Memoizes the transition in which `action` makes `change` to the loaded state. `cause` is that action or the step
@@ -300,8 +355,9 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                 changes.push((self.parts.inbox(node), NewValue::Answer(question)));
             }
         }
-        if !change.tally.is_none() {
-            let question = self.ask(Computation::Counts(change.tally.clone()), machine);
+        let role = self.cluster.role(&self.loaded.state, action);
+        if !change.tally.is_none() || role.is_some() {
+            let question = self.ask(Computation::Counts(change.tally.clone(), role), machine);
             changes.push((self.parts.count(), NewValue::Answer(question)));
         }
         let number = self.events.len() as u32;
@@ -360,16 +416,24 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let (cluster, state) = (self.cluster, &self.loaded.state);
         // The move determines its own node, so a copy that records no reads replaces it.
         let before = Host::clone(&event.before).unwatched();
-        let (interruptions, reads) = reads_of(|| cluster.open_interruptions(state, &before, step));
-        let list = interruptions.into_iter().map(|interruption| {
-            let change = self
-                .cluster
-                .cut_short(&event.before, &event.action, step, &interruption);
+        let (interruptions, mut reads) =
+            reads_of(|| cluster.open_interruptions(state, &before, step));
+        let mut list = Vec::new();
+        for interruption in interruptions {
             let action = interruption.of(event.action.clone());
-            let (cause, step) = (event.action.clone(), Some(Rc::clone(step)));
-            Entry::Move(self.add(&action, cause, change, step, Some(interruption), machine))
-        });
-        let list = Vec::from_iter(list);
+            if self.allows(&action, &mut reads, machine) {
+                let change = cluster.cut_short(&event.before, &event.action, step, &interruption);
+                let (cause, step) = (event.action.clone(), Some(Rc::clone(step)));
+                list.push(Entry::Move(self.add(
+                    &action,
+                    cause,
+                    change,
+                    step,
+                    Some(interruption),
+                    machine,
+                )));
+            }
+        }
         (machine.add_list(&list), reads)
     }
 
@@ -445,6 +509,12 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     }
 }
 
+fn add_read(reads: &mut Vec<u8>, view: View) {
+    if !reads.contains(&view.number()) {
+        reads.push(view.number());
+    }
+}
+
 impl<P: Protocol> Learner for Memoized<'_, P> {
     fn width(&self) -> usize {
         self.parts.width()
@@ -491,7 +561,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let queries = queries.into_iter();
                 let queries =
                     queries.map(|(query, gives_up)| Computation::Query(*node, query, gives_up));
-                (self.list(queries.collect(), actions, machine), reads)
+                self.list(queries.collect(), actions, reads, machine)
             }
             Computation::Query(node, query, gives_up) => {
                 let query = query.clone();
@@ -499,7 +569,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                     cluster.query_actions(state, *node, query, *gives_up, &mut actions);
                 });
                 let acts = actions.into_iter().map(Computation::Act);
-                (self.list(acts.collect(), Vec::new(), machine), reads)
+                self.list(acts.collect(), Vec::new(), reads, machine)
             }
             Computation::Act(action) => {
                 let (step, reads) = reads_of(|| cluster.step(state, action));
@@ -511,7 +581,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
             }
             Computation::Calls => {
                 let ((), reads) = reads_of(|| cluster.call_actions(state, &mut actions));
-                (self.list(Vec::new(), actions, machine), reads)
+                self.list(Vec::new(), actions, reads, machine)
             }
             Computation::Arrivals(to) => {
                 let pair = match cluster.bounds.links {
@@ -524,7 +594,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 if cluster.bounds.links == Links::InTurn && reads.len() > 1 {
                     reads.insert(1, View::NEXT_PAIR.number());
                 }
-                (self.list(Vec::new(), actions, machine), reads)
+                self.list(Vec::new(), actions, reads, machine)
             }
             Computation::MayCrash => {
                 let (is_open, reads) = reads_of(|| cluster.may_interrupt(state));
@@ -545,13 +615,22 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                     reads,
                 )
             }
-            Computation::Counts(tally) => {
+            Computation::Counts(tally, role) => {
                 let number = row[usize::from(self.parts.count())];
                 let mut counts = self.parts.counts[number].clone();
                 let given_up = tally.apply(&cluster.bounds.clients, &mut counts);
                 given_up.expect("an enabled action is within the budgets");
-                let counts = self.parts.number_counts(counts, machine);
-                (counts, vec![View::COUNTS.number()])
+                let mut reads = vec![View::SCHEDULED_COUNTS.number()];
+                if let Some(role) = *role {
+                    let next = if role.is_ordered() {
+                        self.next_step(&mut reads, machine)
+                    } else {
+                        Next::Any
+                    };
+                    let schedule = counts.schedule.after(role, next);
+                    counts.schedule = schedule.expect("the schedule allows a listed action");
+                }
+                (self.parts.number_counts(counts, machine), reads)
             }
             Computation::Ghost(number) => self.ghost(*number),
             Computation::Loss(packet, copy) => {
@@ -577,9 +656,23 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let reads = (0..nodes).map(|node| View::senders(node).number());
                 (senders, reads.collect())
             }
+            Computation::Takes(to) if cluster.preemptions.is_some() => {
+                let (ready, reads) = reads_of(|| cluster.ready(state, *to));
+                (self.ready_steps.intern(ready), reads)
+            }
             Computation::Takes(to) => {
                 let (takes, reads) = reads_of(|| cluster.takes(state, *to));
                 (takes.into(), reads)
+            }
+            Computation::NextStep => {
+                let mut reads = vec![View::TURN.number()];
+                let next = { state.schedule }.next(nodes as u8, |node| {
+                    let view = View::takes(node.into());
+                    reads.push(view.number());
+                    let number = self.view(view, row, machine);
+                    self.ready_steps[number]
+                });
+                (self.next_steps.intern(next), reads)
             }
             Computation::NextPair => {
                 let takes = (0..nodes).map(|node| self.view(View::takes(node), row, machine) as u8);

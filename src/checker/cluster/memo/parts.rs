@@ -10,6 +10,7 @@ use super::super::Cluster;
 use super::super::bounds::Faults;
 use super::super::network::{Network, Timer};
 use super::super::protocol::Protocol;
+use super::super::schedule::Schedule;
 use super::super::state::{Client, Counts, Host, State};
 
 /// The interners for the parts of cluster states, and for the coarser values (classes) derived from them.
@@ -27,6 +28,8 @@ pub(super) struct Parts<P: Protocol> {
     pub(super) counts: Interner<Counts>,
     /// The counts without their budgets.
     bases: Interner<Counts>,
+    /// The counts without their schedule.
+    unscheduled: Interner<Counts>,
     left: Interner<Faults>,
     clients: Interner<Vec<Client>>,
     /// The sets of timers that wait for their messages.
@@ -44,7 +47,10 @@ const ISOLATED: usize = LEFT + 2;
 const CLIENTS: usize = LEFT + 3;
 const STRUCK: usize = LEFT + 4;
 const MESSAGE_FAULTS: usize = LEFT + 5;
-const CLASSES: usize = LEFT + 6;
+const UNSCHEDULED: usize = LEFT + 6;
+const FREEDOM: usize = LEFT + 7;
+const TURN: usize = LEFT + 8;
+const CLASSES: usize = LEFT + 9;
 
 impl<P: Protocol> Parts<P> {
     pub(super) fn new(cluster: &Cluster<P>, initial: State<P>, machine: &mut Machine) -> Self {
@@ -59,6 +65,7 @@ impl<P: Protocol> Parts<P> {
             ghosts: Interner::default(),
             counts: Interner::default(),
             bases: Interner::default(),
+            unscheduled: Interner::default(),
             left: Interner::default(),
             clients: Interner::default(),
             throttled: Interner::default(),
@@ -78,6 +85,7 @@ impl<P: Protocol> Parts<P> {
         }
         set(View::GHOST, Seen::Part(parts.ghost()));
         set(View::COUNTS, Seen::Part(parts.count()));
+        set(View::SCHEDULED_COUNTS, Seen::Part(parts.count()));
         // A value that is constant under these bounds needs no view.
         let mut class = |can_change, view, class| {
             if can_change {
@@ -93,6 +101,10 @@ impl<P: Protocol> Parts<P> {
         class(faults.partitions > 0, View::ISOLATED, ISOLATED);
         class(!bounds.clients.is_empty(), View::CLIENTS, CLIENTS);
         class(faults.crashes > 0, View::STRUCK, STRUCK);
+        let is_scheduled = cluster.preemptions.is_some() || cluster.script.is_used();
+        class(is_scheduled, View::COUNTS, UNSCHEDULED);
+        class(is_scheduled, View::FREEDOM, FREEDOM);
+        class(is_scheduled, View::TURN, TURN);
         parts
     }
 
@@ -193,12 +205,21 @@ impl<P: Protocol> Parts<P> {
             classes[ISOLATED].push(counts.isolated.into());
             classes[CLIENTS].push(self.clients.intern(counts.clients.clone()));
             classes[STRUCK].push(counts.struck);
+            let schedule = counts.schedule;
+            classes[UNSCHEDULED].push(self.unscheduled.intern(Counts {
+                schedule: Schedule::default(),
+                ..counts.clone()
+            }));
+            classes[FREEDOM]
+                .push(u32::from(schedule.scripted) << 1 | u32::from(schedule.preemptions > 0));
+            classes[TURN].push(schedule.turn());
             if machine.is_reduced {
-                let base = self.bases.intern(Counts {
-                    left: Faults::default(),
-                    ..counts.clone()
-                });
-                let left = counts.left.named().map(|(_, left)| left);
+                let mut base = counts.clone();
+                base.left = Faults::default();
+                base.schedule.preemptions = 0;
+                let base = self.bases.intern(base);
+                let mut left = [schedule.preemptions; 11];
+                left[..10].copy_from_slice(&counts.left.named().map(|(_, left)| left));
                 machine.budgets.push(Budgets { base, left });
             }
         }

@@ -237,6 +237,7 @@ impl Decision<'_> {
         if findings.run.complete {
             return None;
         }
+        findings.has_partial_counts = true;
         let deadline = Deadline {
             stopwatch: self.stopwatch,
             time: self.stopwatch.elapsed() + share(pacer.clock.elapsed(), SHARE).max(FIRST_SLICE),

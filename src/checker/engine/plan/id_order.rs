@@ -90,14 +90,7 @@ fn strength(findings: &Findings) -> impl Ord {
 
 /// Returns the findings of one pass, with the witnesses of the pass in the other order.
 fn join(mut kept: Findings, other: &Findings) -> Findings {
-    let reached = (other.properties.iter()).filter(|it| it.verdict == Verdict::Reached);
-    let reached = Vec::from_iter(reached.map(|it| it.property.doc.name));
-    for finding in &mut kept.properties {
-        if reached.contains(&finding.property.doc.name) {
-            finding.verdict = Verdict::Reached;
-        }
-    }
-    (kept.run.omissions).retain(|it| other.run.omissions.contains(it));
+    kept.keep_witnesses(other);
     kept.activity.merge(&other.activity);
     kept.run.seconds += other.run.seconds;
     let assurance = kept.run.assurance.iter_mut();

@@ -3,6 +3,7 @@
 mod cuts;
 mod decision;
 pub(crate) mod id_order;
+mod narrowing;
 pub(super) mod pacing;
 mod probing;
 pub(crate) mod stages;
@@ -14,7 +15,7 @@ use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Limits, Stop};
-use concord_search::model::Description;
+use concord_search::model::{Description, PREEMPTIONS};
 use concord_search::proof::Method;
 use concord_search::restriction::Restriction;
 use concord_search::simulator::Work;
@@ -109,6 +110,7 @@ impl<'a> Plan<'a> {
             timeout,
         });
         let simulator = model.schema().simulator.as_ref();
+        let narrowing = budget.filter(|_| self.may_narrow(model));
         let open = budget.zip(OpenBound::of(model, &self.fixed));
         let requested_walks = simulator.map_or(0, |it| it.requested_walks());
         let omission = self.omission(model);
@@ -117,7 +119,11 @@ impl<'a> Plan<'a> {
         if self.needs_all_walks {
             self.walks.count = requested_walks;
         }
-        let stages = stages::check(open.filter(|_| omission.is_none()), self.needs_all_walks);
+        let stages = stages::check(
+            open.filter(|_| omission.is_none()),
+            narrowing,
+            self.needs_all_walks,
+        );
         let mut tasks = stages.iter().map(|stage| stage.task);
         if tasks.any(|task| matches!(task, Task::Enlarge { .. })) {
             self.work = simulator.map(|it| it.work());
@@ -171,6 +177,7 @@ impl<'a> Plan<'a> {
             pace: Pace::Whole,
             largest: 0,
             unsearched: None,
+            preemptions: None,
             has_sampled_unfinished: false,
             estimate: Duration::ZERO,
             is_cut_off: false,
@@ -301,6 +308,8 @@ struct Execution<'a, 'f, 'm> {
     largest: u64,
     /// The next value of the open bound, unless it is known to add no state.
     unsearched: Option<Change>,
+    /// The bound on preemptions of the last search, if the check has chosen one and that search is complete.
+    preemptions: Option<u64>,
     /// Whether [`Task::SampleUnfinished`] has taken its walks.
     has_sampled_unfinished: bool,
     /// The expected duration of the search with the next value of the open bound.
@@ -333,17 +342,26 @@ impl<'a> Execution<'a, '_, '_> {
             return Ok(());
         }
         match stage.task {
-            Task::Decide(change) if may_widen => self.require(change, deadline)?,
-            Task::Resume if may_search && self.is_cut_off => self.require(None, deadline)?,
+            Task::Decide(change) if may_widen => self.require(change, usize::MAX, deadline)?,
+            Task::Attempt => self.require(None, narrowing::MAX_STATES, deadline)?,
+            Task::Narrow if may_search => self.narrow(deadline)?,
+            Task::Resume if may_search && self.has_used_extent() => {
+                self.unsearched.take_if(|(bound, _)| *bound == PREEMPTIONS);
+                self.has_sampled_unfinished = false;
+                self.require(None, usize::MAX, deadline)?;
+            }
             Task::Probe => self.probe_by_search(may_search, deadline)?,
-            Task::Enlarge { bound, is_thorough } => {
+            Task::Enlarge { bound, is_thorough } if self.preemptions.is_none() => {
                 self.unsearched = bound.after(self.largest);
                 if may_widen {
                     self.enlarge(bound, is_thorough, deadline)?;
                 }
             }
-            Task::SampleUnfinished if may_widen => self.sample_unfinished(deadline),
+            Task::SampleUnfinished if may_widen || may_search && self.has_used_extent() => {
+                self.sample_unfinished(deadline)
+            }
             Task::WalkStates if may_walk => self.walk(self.batch(deadline), Walker::States),
+            Task::WalkLive { .. } if self.models.any().schema().live_simulator().is_none() => {}
             // A search without walks has nothing to report about them.
             Task::WalkLive { .. } if self.plan.walks.count == 0 && self.searched.is_some() => {}
             Task::WalkLive { .. } if has_ended => {
@@ -388,6 +406,12 @@ impl<'a> Execution<'a, '_, '_> {
         self.plan.work.filter(|_| self.pace == Pace::Work)
     }
 
+    /// Returns whether the default extent, and no limit of the user, has ended the required search.
+    fn has_used_extent(&self) -> bool {
+        let stop = self.searched.as_ref().and_then(|it| it.run.stop);
+        self.is_cut_off && stop == Some(Stop::States)
+    }
+
     fn has_all_walks(&self) -> bool {
         let walked = self.walked.as_ref();
         walked.is_some_and(|it| it.walks() == self.plan.walks.count)
@@ -406,17 +430,22 @@ impl<'a> Execution<'a, '_, '_> {
         findings.is_aborted() || self.plan.has_rounds && limits.max_states.is_some() && is_limited
     }
 
-    /// Runs a search whose result counts even if it does not finish.
+    /// Runs a search of at most `max_states` states, whose result counts even if it does not finish.
     fn require(
         &mut self,
         change: Option<Change>,
+        max_states: usize,
         deadline: Option<Deadline<'a>>,
     ) -> Result<(), SearchError> {
-        let limits = self.plan.search.limits;
+        let mut limits = self.plan.search.limits.clone();
         let work = self.work();
-        let findings = self.decide(change, limits, deadline, work)?;
-        let has_used_work = findings.run.stop == Some(Stop::States)
-            && work.is_some_and(|work| work.states < limits.state_limit());
+        let max_states = work.map_or(max_states, |work| work.states.min(max_states));
+        let is_own_limit = max_states < limits.state_limit();
+        if is_own_limit {
+            limits.max_states = Some(max_states);
+        }
+        let findings = self.decide(change, &limits, deadline, work)?;
+        let has_used_work = findings.run.stop == Some(Stop::States) && is_own_limit;
         self.is_cut_off = has_used_work || deadline.is_some_and(Deadline::has_passed);
         self.cut_partial_search(&findings);
         self.accept(findings);
@@ -567,6 +596,7 @@ impl<'a> Execution<'a, '_, '_> {
     fn take_walks(&mut self, batch: Batch<'_>, walker: Walker, changes: &[Change]) -> Findings {
         let model = self.models.with(changes);
         let mut walks = batch.walks;
+        walks.depth = walks.depth.saturating_add(model.schema().scripted_steps());
         if let (Walker::States, Some(depth)) = (walker, model.schema().depth) {
             walks.depth = walks.depth.min(depth);
         }

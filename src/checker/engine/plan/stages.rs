@@ -38,9 +38,13 @@ pub(super) enum Pace {
 pub(super) enum Task {
     /// [Decides](super::decision) the properties, with one bound changed or with the model's own. A pass needs it to finish.
     Decide(Option<Change>),
+    /// Decides the properties under the model's own bounds, if that fits the default extent.
+    Attempt,
     /// Decides the properties with each larger value of the open bound that is expected to finish in time. Unless
     /// `is_thorough`, it ends at a value that adds no state.
     Enlarge { bound: OpenBound, is_thorough: bool },
+    /// Decides the properties with ever more [preemptions](super::narrowing), if the full search has not fit.
+    Narrow,
     /// Searches with the further steps of the model's [probe](super::probing).
     Probe,
     /// Takes random walks through the model's states.
@@ -128,12 +132,30 @@ pub(crate) fn decision() -> Vec<Stage> {
 }
 
 /// Returns the stages of a `Check`, which starts and passes at the default bound. A model with an `open` bound also gets
-/// larger searches and walks, and any other gets walks if it `has_walks`.
-pub(crate) fn check(open: Option<(Budget, OpenBound)>, has_walks: bool) -> Vec<Stage> {
+/// larger searches and walks, and any other gets walks if it `has_walks`. With `narrowing`, the first search is limited.
+pub(crate) fn check(
+    open: Option<(Budget, OpenBound)>,
+    narrowing: Option<Budget>,
+    has_walks: bool,
+) -> Vec<Stage> {
     let mut stages = match open {
         Some((budget, bound)) => open_check(bound, budget),
         None => vec![Task::Decide(None).until(None), Task::Probe.until(None)],
     };
+    if let Some(budget) = narrowing {
+        stages[0].task = Task::Attempt;
+        stages.insert(1, Task::Narrow.until(None));
+        // If no bound fits either, walks precede the full search, which may never end.
+        let last = stages.iter().position(|it| matches!(it.task, Task::Resume));
+        stages.truncate(last.unwrap_or(stages.len()));
+        stages.push(Task::SampleUnfinished.until(None));
+        stages.extend(
+            budget
+                .spare
+                .map(|time| Task::Narrow.until(time).at(Pace::Spare)),
+        );
+        stages.push(Task::Resume.until(None));
+    }
     if has_walks {
         stages.extend(live_walks());
     }
@@ -173,9 +195,9 @@ pub(crate) fn convergence(bound: OpenBound, budget: Option<Budget>) -> Vec<Stage
     stages
 }
 
-/// Returns the stages of a simulation. Walks through the states check the safety properties that live replicas cannot.
+/// Returns the stages of a simulation. Walks through the states check the properties that live replicas cannot.
 pub(crate) fn simulation(model: &Description<'_>, timeout: Option<Duration>) -> Vec<Stage> {
-    if model.schema().simulator.is_none() {
+    if model.schema().live_simulator().is_none() {
         return vec![Task::WalkStates.until(None)];
     }
     // The walks through the states come first, and must leave time for those on live replicas.
@@ -184,13 +206,13 @@ pub(crate) fn simulation(model: &Description<'_>, timeout: Option<Duration>) -> 
     states.into_iter().chain(live_walks()).collect()
 }
 
-/// Returns whether the model has no live replicas, or a safety property that they cannot evaluate.
+/// Returns whether the model has no live replicas, or a property that they cannot evaluate.
 pub(crate) fn needs_state_walks(model: &Description<'_>) -> bool {
-    let Some(simulator) = &model.schema().simulator else {
+    let Some(simulator) = model.schema().live_simulator() else {
         return true;
     };
     let mut properties = model.schema().properties.iter();
-    properties.any(|it| !it.kind.is_liveness() && !simulator.checks(it.doc.name))
+    properties.any(|it| !simulator.checks(it.doc.name))
 }
 
 /// Returns the stages that follow the required search: the default extent, and then more of the same in the spare time.

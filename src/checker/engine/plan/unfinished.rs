@@ -4,10 +4,11 @@
 //! not improve for that reason. Walks therefore replace each search that is given up, and a pass is only *sampled*.
 
 use concord_search::limits::Limits;
+use concord_search::model::PREEMPTIONS;
 use concord_search::time::Deadline;
 
 use super::stages::needs_state_walks;
-use super::{Batch, Change, DEFAULT_WALKS, Execution, Walker};
+use super::{Batch, Change, DEFAULT_WALKS, Execution, Walker, narrowing};
 use crate::engine::findings::Findings;
 use crate::engine::simulation::{DEFAULT_DEPTH, Walks};
 
@@ -37,10 +38,12 @@ impl<'a> Execution<'a, '_, '_> {
             return;
         }
         let states = searched.run.partial_states().unwrap_or(0);
-        let steps = states.max(searched.run.states) as u64;
-        let changes = [&searched.changes[..], &unfinished].concat();
+        let given_up = self.preemptions.map_or(0, |_| narrowing::MAX_STATES);
+        let steps = states.max(searched.run.states).max(given_up) as u64;
+        let mut changes = [&searched.changes[..], &unfinished].concat();
+        changes.retain(|(name, _)| *name != PREEMPTIONS);
         let model = self.models.any();
-        let work = model.schema().simulator.as_ref().map(|it| it.work());
+        let work = model.schema().live_simulator().map(|it| it.work());
         let needs_state_walks = needs_state_walks(model);
         // A check without a bound on its workload has a stage of live walks, which the user may have turned off.
         if let Some(work) = work.filter(|_| self.plan.work.is_none() && self.walked.is_none()) {

@@ -71,7 +71,8 @@ pub(super) struct Sample {
     pub(super) sampling: Sampling,
     /// The counterexample of each of the sampling's findings.
     pub(super) findings: Vec<Saved>,
-    pub(super) reached: Vec<&'static str>,
+    /// The number of walks that have reached each witness or premise, if any has.
+    pub(super) reached: BTreeMap<&'static str, u64>,
     /// The properties that every walk has left undecided.
     pub(super) undecided: Vec<&'static str>,
     pub(super) omissions: Vec<Omission>,
@@ -284,7 +285,7 @@ impl Campaign<'_> {
         // A search has these premises too.
         if is_alone {
             let premises = system.profile.premises.iter().copied();
-            let unmet = premises.filter(|it| !sample.reached.contains(&it.message.as_str()));
+            let unmet = premises.filter(|it| !sample.reached.contains_key(it.message.as_str()));
             omissions.extend(unmet.cloned());
         }
         if is_alone || sample.sampling.walks >= MIN_UNDECIDED_WALKS {
@@ -432,7 +433,7 @@ impl Tally {
         let sample = Sample {
             sampling,
             findings: Vec::new(),
-            reached: Vec::new(),
+            reached: BTreeMap::new(),
             undecided: Vec::new(),
             omissions: Vec::new(),
             activity: Activity::default(),
@@ -480,9 +481,9 @@ impl Tally {
         sampling.max_operations = sampling.max_operations.max(walk.log.operations);
         sampling.max_nodes = sampling.max_nodes.max(walk.script.nodes.into());
         sampling.undecided += u64::from(!walk.log.undecided.is_empty());
-        reached.extend(&walk.log.reached);
-        reached.sort_unstable();
-        reached.dedup();
+        for name in &walk.log.reached {
+            *reached.entry(name).or_default() += 1;
+        }
         let kinds = Vec::from_iter(events.iter().map(|event| event.kind as u16));
         covered.add(&walk.log.states, &kinds);
         let mut is_counted = [false; EventKind::COUNT];

@@ -17,14 +17,14 @@ pub(super) mod witnesses;
 
 use concord_search::counterexample::discovery::Discovery;
 use concord_search::limits::Clock;
-use concord_search::model::{Description, Verdict};
+use concord_search::model::{Description, Kind, Verdict};
 use concord_search::time::{Deadline, Stopwatch};
 use concord_search::walk::WalkCoverage;
 use serde::Serialize;
 
 use super::findings::{Finding, Findings};
 use super::plan::{Change, Plan};
-use super::report::{Run, Strategy};
+use super::report::{Frequency, Run, Strategy};
 use super::vacuity;
 use campaign::Campaign;
 
@@ -168,13 +168,17 @@ impl Simulation<'_> {
                 .any(|group| group.property == name)
             {
                 finding.verdict = Verdict::Violated;
-            } else if sample.reached.contains(&name) {
+            } else if sample.reached.contains_key(name) {
                 finding.verdict = Verdict::Reached;
             }
             let is_decided = finding.verdict != Verdict::Unknown
                 || sample.sampling.walks > 0 && !sample.undecided.contains(&name);
             if is_decided && campaign.simulator.checks(name) {
                 finding = finding.by(Strategy::Simulation);
+                finding.walks = (property.kind == Kind::Sometimes).then(|| Frequency {
+                    reached: sample.reached.get(name).copied().unwrap_or(0),
+                    total: sample.sampling.walks,
+                });
             }
             findings
                 .properties
@@ -186,7 +190,7 @@ impl Simulation<'_> {
         }
         findings.run.stop = sample.stop;
         findings.activity = sample.activity;
-        findings.met = sample.reached;
+        findings.met = sample.reached.into_keys().collect();
         findings.run.omissions = sample.omissions;
         findings.run.transitions = sample.sampling.steps;
         findings.run.actions = sample.actions;

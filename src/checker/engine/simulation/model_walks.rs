@@ -18,7 +18,7 @@ use super::shrink::Shrinker;
 use super::{Simulation, Walks, settle};
 use crate::engine::diagnostics::apply_diagnosis;
 use crate::engine::findings::{Finding, Findings, Job};
-use crate::engine::report::Strategy;
+use crate::engine::report::{Frequency, Strategy};
 use crate::engine::run::DIVERGED;
 use crate::engine::vacuity;
 
@@ -30,9 +30,11 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
     let plan = simulation.plan;
     let model = &model.with(|options| options.symmetry = false);
     let clock = &simulation.clock();
-    // Live replicas check liveness themselves, know which timers can fire, and report the extent of their own walks.
-    let is_alone = model.schema().simulator.is_none();
-    let settles = model.has_liveness && is_alone;
+    // Live replicas check their own liveness properties, know which timers can fire, and report the extent of their own walks.
+    let live = model.schema().live_simulator();
+    let is_alone = live.is_none();
+    let mut goals = model.properties.iter().filter(|it| it.kind.is_liveness());
+    let settles = goals.any(|goal| live.is_none_or(|it| !it.checks(goal.doc.name)));
     let mut walks = ModelWalks {
         model,
         job: plan.search.job,
@@ -49,6 +51,7 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
         covered: WalkCoverage::new(model.compiled.kinds),
         deciding: vec![None; model.properties.len()],
         needed: vec![0; model.properties.len()],
+        decided_by: vec![0; model.properties.len()],
     };
     let stop = walks.run(plan.search.limits.threads, plan.search.observer);
     let properties = (0..model.properties.len()).filter_map(|index| walks.finding(index));
@@ -83,6 +86,8 @@ struct ModelWalks<'a> {
     deciding: Vec<Option<Vec<u32>>>,
     /// For each decided property, the number of walks up to that one.
     needed: Vec<u64>,
+    /// For each property, the number of walks that have decided it.
+    decided_by: Vec<u64>,
 }
 
 impl ModelWalks<'_> {
@@ -94,12 +99,21 @@ impl ModelWalks<'_> {
         let mut found = vec![None; self.deciding.len()];
         let initial = &self.model.initial();
         let weights = self.weights();
+        // Every walk evaluates the witnesses, so that the report can say how often each is reached.
+        let claims = self
+            .model
+            .properties
+            .iter()
+            .zip(&self.model.compiled.claims);
+        let witnesses = claims.filter(|(property, _)| property.kind == Kind::Sometimes);
+        let witnesses = witnesses.fold(0, |mask, (_, claim)| mask | claim.mask());
         ThreadPool::run(threads, observer, |pool, observer| {
             for first in (0..count).step_by(batch) {
                 if let Some(stop) = self.clock.stop() {
                     return Some(stop);
                 }
-                let open = self.model.compiled.open(&found) & !self.model.compiled.live();
+                let open =
+                    self.model.compiled.open(&found) & !self.model.compiled.live() | witnesses;
                 let walker = Walker {
                     model: self.model,
                     initial,
@@ -203,6 +217,9 @@ impl ModelWalks<'_> {
         if !walk.is_undecided || self.clock.stop().is_none() {
             self.covered.add(&walk.states, &walk.kinds);
             self.undecided += u64::from(walk.is_undecided);
+            for (count, found) in self.decided_by.iter_mut().zip(&walk.found) {
+                *count += u64::from(found.is_some());
+            }
         }
         for (index, found) in found.iter_mut().enumerate() {
             if let (None, Some(steps)) = (*found, walk.found[index]) {
@@ -230,7 +247,13 @@ impl ModelWalks<'_> {
     /// violated.
     fn finding(&self, index: usize) -> Option<Finding> {
         let (model, property) = (&self.model.with(|_| ()), self.model.properties[index]);
-        let finding = |verdict| Finding::new(property, verdict).by(Strategy::Simulation);
+        let finding = |verdict| Finding {
+            walks: (property.kind == Kind::Sometimes).then_some(Frequency {
+                reached: self.decided_by[index],
+                total: self.covered.walks,
+            }),
+            ..Finding::new(property, verdict).by(Strategy::Simulation)
+        };
         let is_decided = self.settle_steps.is_some() && self.undecided < self.covered.walks;
         let shrinker = Shrinker {
             model,

@@ -7,7 +7,7 @@ use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::{self, Rerun};
 use concord_search::diagnostics::Diagnosis;
 use concord_search::limits::Limits;
-use concord_search::model::{DEPTH, Description, DynModel, Options, Settings};
+use concord_search::model::{DEPTH, Description, DynModel, Options, PREEMPTIONS, Settings};
 use concord_search::simulator::REVERSED_IDS;
 
 use super::{Rechecker, has_search_left, recheck};
@@ -34,7 +34,9 @@ pub(crate) fn rerun(
         let Some(saved) = saved.as_u64().filter(|saved| Some(*saved) != current) else {
             continue;
         };
-        if automatic.contains(&name.as_str()) || name == DEPTH && current.is_none() {
+        if automatic.contains(&name.as_str())
+            || [DEPTH, PREEMPTIONS].contains(&name.as_str()) && current.is_none()
+        {
             settings.bounds.push((name.clone(), saved));
         } else if current.is_some_and(|current| current < saved) {
             larger.push((name.clone(), saved));

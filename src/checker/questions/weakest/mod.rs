@@ -4,35 +4,24 @@ mod explorer;
 
 use std::fmt::{self, Debug, Display};
 
-use concord_model_harness::view::Reading;
 use concord_search::counterexample::explanation::Saved;
 use concord_search::model::{Bounds, Verdict};
 use concord_search::readable::{self, counted};
 use concord_search::restriction::{self, Restriction};
 use serde::Serialize;
 
-use super::{Event, Invariants};
+pub use self::explorer::{Cluster, Tested, Trial};
 
-/// The faults that break each of your properties. [`Invariants::weakest`] returns it.
+/// The faults of the type `F` that break each of your properties.
 ///
 /// It displays as a table, and serializes with the names of its fields.
-///
-/// ```no_run
-/// use concord::models::invariants;
-///
-/// let catalog = invariants::catalog().always("loaded", |view| view.running().all(|node| node.version() > 0));
-/// let table = catalog.weakest();
-/// for row in table.properties[0].minimal() {
-///     println!("{:?}: {}", row.faults, row.summary());
-/// }
-/// ```
 #[derive(Clone, Serialize)]
 #[non_exhaustive]
-pub struct FaultTable {
-    /// The name of the subject, such as `counter`.
+pub struct FaultTable<F> {
+    /// The name of the subject, such as `counter`, or of the type of the nodes.
     pub subject: String,
     /// The invariants and the liveness properties, in the order in which they were added.
-    pub properties: Vec<Tolerance>,
+    pub properties: Vec<Tolerance<F>>,
     /// The bounds of the smallest search without faults. The other searches add one fault, and further nodes.
     pub bounds: Bounds,
     /// The restrictions of that search.
@@ -44,20 +33,20 @@ pub struct FaultTable {
 /// The verdicts on one property under different faults.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
-pub struct Tolerance {
+pub struct Tolerance<F> {
     /// The name of the property.
     pub name: &'static str,
     /// The rows for no fault, for each single one, and for the combinations that were sampled. No row has the faults
     /// of a violated row and further ones.
-    pub rows: Vec<FaultRow>,
+    pub rows: Vec<FaultRow<F>>,
 }
 
 /// The verdict on a property if only some kinds of faults occur.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
-pub struct FaultRow {
+pub struct FaultRow<F> {
     /// The kinds of faults. The catalog's `Register` and the broadcaster's `Cancel` count as faults here.
-    pub faults: Vec<Event>,
+    pub faults: Vec<F>,
     /// It is `Holds` only after a complete search, and `Unknown` after walks alone.
     pub verdict: Verdict,
     /// The largest complete searches in which the property holds: one with the model's preemptions, and one without.
@@ -82,22 +71,16 @@ pub struct SearchedCluster {
     pub states: usize,
 }
 
-impl FaultTable {
-    pub(super) fn new<R: Reading>(questions: &Invariants<R>, max_states: usize) -> Self {
-        explorer::explore(questions, max_states)
-    }
-}
-
-impl Tolerance {
+impl<F> Tolerance<F> {
     /// Returns the rows of the minimal sets of faults that were found to break the property.
-    pub fn minimal(&self) -> impl Iterator<Item = &FaultRow> {
+    pub fn minimal(&self) -> impl Iterator<Item = &FaultRow<F>> {
         self.rows
             .iter()
             .filter(|row| row.verdict == Verdict::Violated)
     }
 }
 
-impl FaultRow {
+impl<F: Debug> FaultRow<F> {
     /// Returns the verdict with its evidence, such as `holds in the search of 3 nodes`.
     #[must_use]
     pub fn summary(&self) -> String {
@@ -138,11 +121,11 @@ impl FaultRow {
         if self.faults.is_empty() {
             return "no fault".to_owned();
         }
-        Vec::from_iter(self.faults.iter().map(|event| format!("{event:?}"))).join(" + ")
+        Vec::from_iter(self.faults.iter().map(|fault| format!("{fault:?}"))).join(" + ")
     }
 }
 
-impl Display for FaultTable {
+impl<F: Debug> Display for FaultTable<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const LABEL_WIDTH: usize = 14;
         for property in &self.properties {
@@ -184,7 +167,7 @@ impl Display for FaultTable {
     }
 }
 
-impl Debug for FaultTable {
+impl<F: Debug> Debug for FaultTable<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Display::fmt(self, f)
     }
