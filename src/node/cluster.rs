@@ -24,6 +24,7 @@ use crate::connections::{Move, MoveKind, Traffic, UNDECLARED};
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::properties::{CLOCK_DRIFT, UNMERGED};
+use crate::questions::{Asked, LastStep};
 use crate::scenario::stem;
 use crate::sightings::Sightings;
 use crate::step::{Event, Failure, Input, Status, Timer};
@@ -64,6 +65,10 @@ pub struct Adapter {
     pub(crate) reverses_ids: bool,
     pub(crate) has_connections: bool,
     pub(crate) timer_coverage: Arc<TimerCoverage>,
+    /// The questions about nodes in Rust.
+    pub(crate) questions: Option<Arc<dyn Asked>>,
+    /// Whether a question reads [`Ghost::last_step`].
+    pub(crate) records_steps: bool,
 }
 
 /// A running node.
@@ -72,7 +77,7 @@ pub struct Machine {
     node: u8,
     /// The node's state, or `None` until its start has finished.
     pub(crate) state: Option<NodeState>,
-    disk: Disk,
+    pub(crate) disk: Disk,
     pub(crate) phase: Phase,
     /// The stem of each bounded timer that has fired since the start, once for each firing, sorted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -152,6 +157,18 @@ pub enum Tick {
     Connection(Move),
 }
 
+impl Tick {
+    /// Returns whether a fair execution takes the tick if it is possible infinitely often.
+    pub(crate) fn is_fair(&self) -> bool {
+        match self {
+            Tick::Connection(taken) => taken.kind.is_fair(),
+            // A timer with a duration need not fire if it is restarted or cancelled instead.
+            Tick::Timeout(_) => false,
+            _ => true,
+        }
+    }
+}
+
 /// The state that belongs to no node.
 #[derive(Clone, Default, PartialEq, Eq, Hash, Serialize)]
 pub struct Ghost {
@@ -172,6 +189,8 @@ pub struct Ghost {
     pub(crate) clocks: Clocks,
     #[serde(skip_serializing_if = "Traffic::is_empty")]
     pub(crate) traffic: Traffic,
+    #[serde(skip)]
+    pub(crate) last_step: LastStep,
 }
 
 type Effects = Vec<Effect<Adapter>>;
@@ -469,6 +488,14 @@ impl Disk {
         }
     }
 
+    /// Returns the value that the node has saved.
+    pub(crate) fn saved(&self) -> Option<&Json> {
+        match self.contents() {
+            Disk::Durable(durable) => Some(durable),
+            _ => None,
+        }
+    }
+
     fn fresh_ids(&self) -> u32 {
         match self {
             Disk::WithIds(_, count) => *count,
@@ -734,10 +761,8 @@ impl Protocol for Adapter {
     }
 
     fn readable_disk(&self, disk: &Disk) -> Value {
-        match disk.contents() {
-            Disk::Durable(durable) => Value::clone(durable),
-            _ => Value::Null,
-        }
+        disk.saved()
+            .map_or(Value::Null, |saved| Value::clone(saved))
     }
 
     fn readable_memory(&self, machine: &Machine) -> Value {
@@ -856,6 +881,44 @@ impl ProtocolExtension<Self> for Adapter {
         }
         let moves = self.moves(state, node, may_lose(), is_cut);
         moves.into_iter().map(Tick::Connection).collect()
+    }
+
+    fn has_default_order(&self) -> bool {
+        !self.is_simplified
+    }
+
+    fn is_connection_tick(&self, tick: &Tick) -> bool {
+        matches!(tick, Tick::Connection(_))
+    }
+
+    fn segment_sender(&self, tick: &Tick) -> Option<u8> {
+        match tick {
+            Tick::Connection(taken) if matches!(taken.kind, MoveKind::Deliver | MoveKind::Lose) => {
+                Some(taken.from)
+            }
+            _ => None,
+        }
+    }
+
+    fn is_fair(&self, tick: &Tick) -> bool {
+        tick.is_fair()
+    }
+
+    fn has_ended(&self, state: &State<Self>) -> bool {
+        state.machines().any(|(_, machine)| machine.has_failed())
+    }
+
+    fn observes_transitions(&self) -> bool {
+        self.records_steps
+    }
+
+    fn observe_transition(&self, last: Option<&State<Self>>, next: &mut State<Self>) {
+        if let Some(questions) = self.questions.as_ref().filter(|_| self.records_steps) {
+            let observed = questions.observe(self, last, next);
+            if observed != next.ghost.last_step {
+                Arc::make_mut(&mut next.ghost).last_step = observed;
+            }
+        }
     }
 
     fn is_loss(&self, tick: &Tick) -> bool {

@@ -13,7 +13,7 @@ use crate::operations::Operations;
 use crate::simulation::Wanted;
 use crate::snapshots::Snapshots;
 use crate::step::{Answer, Event, Failure, MAX_OUTPUTS, Status};
-use crate::table::Step;
+use crate::table::{NodeState, Step};
 use crate::{Context, Error, Node};
 
 /// The start of the error for a step that had succeeded, and fails or makes another choice when a node is rebuilt.
@@ -82,6 +82,9 @@ pub(crate) trait Executor: Send {
         steps: &[&Step],
     ) -> Result<Answer, Error>;
 
+    /// Returns a copy of the node in a state, of the driver's type.
+    fn rebuild(&mut self, runtime: &Arc<dyn Runtime>, state: &NodeState) -> Box<dyn Any>;
+
     /// Returns the text of a message, unless that is its JSON.
     fn describe(&self, message: &Json) -> Option<String>;
 }
@@ -103,6 +106,23 @@ impl<N: Node> Driver<N> {
             timers: Arc::default(),
             saved: SavedValues::default(),
         }
+    }
+
+    fn context(
+        &self,
+        runtime: &Arc<dyn Runtime>,
+        from: Option<&Status>,
+        first: &Step,
+    ) -> Context<N> {
+        let mut context = Context::new(
+            [first.node, first.nodes],
+            from,
+            Arc::clone(runtime),
+            Arc::clone(&self.timers),
+            self.saved.clone(),
+        );
+        context.reverses_ids = first.reverses_ids;
+        context
     }
 
     /// Records the node's status in the context's answer.
@@ -130,15 +150,7 @@ impl<N: Node> Executor for Driver<N> {
         from: Option<&Status>,
         steps: &[&Step],
     ) -> Result<Answer, Error> {
-        let place = [steps[0].node, steps[0].nodes];
-        let mut context = Context::new(
-            place,
-            from,
-            Arc::clone(runtime),
-            Arc::clone(&self.timers),
-            self.saved.clone(),
-        );
-        context.reverses_ids = steps[0].reverses_ids;
+        let mut context = self.context(runtime, from, steps[0]);
         let result = catch_panic(|| {
             let snapshot = self.snapshots.as_ref().zip(from);
             let mut node = snapshot.map(|(snapshots, status)| snapshots.restore(status));
@@ -153,6 +165,19 @@ impl<N: Node> Executor for Driver<N> {
         });
         let is_replay = context.is_replay();
         conclude(context.answer, context.error, result.err(), is_replay)
+    }
+
+    fn rebuild(&mut self, runtime: &Arc<dyn Runtime>, state: &NodeState) -> Box<dyn Any> {
+        if let Some(snapshots) = &self.snapshots {
+            return Box::new(snapshots.restore(state));
+        }
+        let steps = state.origin().history();
+        let mut context = self.context(runtime, None, steps[0]);
+        let node = steps.iter().fold(None, |node, step| {
+            context.begin(&step.input, true);
+            Some(handle(node, &step.input.event, &mut context))
+        });
+        Box::new(node.expect("a history has a step"))
     }
 
     fn describe(&self, message: &Json) -> Option<String> {

@@ -85,6 +85,7 @@ mod ordered;
 pub mod pairs;
 mod paths;
 mod properties;
+mod questions;
 mod saved_counterexamples;
 mod scenario;
 mod sightings;
@@ -99,6 +100,7 @@ pub use connections::{Connection, ConnectionEvent};
 pub use context::Context;
 pub use node::{Key, Node};
 pub use nodes::{Model, Nodes, Operation};
+pub use questions::{Fault, FaultRow, FaultTable, InFlight, Tolerance, View};
 pub use scenario::Scenario;
 
 /// The reason why a node cannot be checked.

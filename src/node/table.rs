@@ -170,6 +170,15 @@ impl Table {
         violation
     }
 
+    /// Returns a copy of the node in a state. `N` is the type of the table's nodes.
+    pub(crate) fn rebuild<N: Node>(&self, state: &NodeState) -> N {
+        let Memo {
+            executor, runtime, ..
+        } = &mut *self.memo();
+        let node = executor.rebuild(runtime, state).downcast();
+        *node.expect("the questions are about the table's nodes")
+    }
+
     /// Returns whether any node has set a timer with a duration.
     pub(crate) fn has_durations(&self) -> bool {
         let memo = self.memo();

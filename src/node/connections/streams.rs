@@ -120,6 +120,19 @@ impl<T> Streams<T> {
         texts
     }
 
+    /// Returns the sender, the receiver and the body of each message in flight.
+    pub(crate) fn data_in_flight(&self) -> impl Iterator<Item = (u8, u8, &Json)> {
+        self.directions().flat_map(|(_, sender, receiver)| {
+            receiver
+                .queue
+                .iter()
+                .filter_map(|(segment, _)| match segment {
+                    ConnectionEvent::Data(body) => Some((sender.node, receiver.node, body)),
+                    _ => None,
+                })
+        })
+    }
+
     /// Returns the name, the sending end and the receiving end of each direction of each connection.
     fn directions(&self) -> impl Iterator<Item = (Name, &End<T>, &End<T>)> {
         self.0.iter().flat_map(|Stream { name, ends, .. }| {

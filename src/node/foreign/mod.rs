@@ -102,7 +102,9 @@ impl ForeignNode {
             table, scenario, ..
         } = self;
         let features = Features::of(table, scenario)?;
-        if !features.has_machine && !features.has_failed {
+        if features.has_machine {
+            scenario.validate_with_machine().map_err(Error::Invalid)?;
+        } else if !features.has_failed {
             scenario
                 .validate_without_machine()
                 .map_err(Error::Invalid)?;

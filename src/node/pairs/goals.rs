@@ -27,7 +27,9 @@ pub(super) fn named(
 ) -> Result<Vec<Property>, Unproved> {
     let mut supported = Property::all(scenario, features);
     supported.retain(|property| match property {
-        Property::Predicate(it) => it.kind != Kind::Sometimes && !it.reads_calls,
+        Property::Predicate(it) => {
+            it.kind != Kind::Sometimes && !it.reads_calls && features.reads_only_views(it.name)
+        }
         Property::Converges | Property::ExpectedValue(_) | Property::CallsReturn => true,
         Property::Consistent(_) | Property::FinalView(..) | Property::Quiesces => false,
     });

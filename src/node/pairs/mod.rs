@@ -42,7 +42,7 @@ use crate::table::Table;
 use crate::{Error, Model};
 
 /// The numeric bounds of a cluster that the proof models. All others must be 0.
-const SUPPORTED: [&str; 9] = [
+const SUPPORTED: [&str; 10] = [
     "replicas",
     "clients",
     "calls",
@@ -52,6 +52,7 @@ const SUPPORTED: [&str; 9] = [
     "duplicates",
     "partitions",
     "timer_messages",
+    "preemptions",
 ];
 /// The number of steps that the audit repeats in any case. It adds one for every [`AUDITED_ONE_IN`] steps.
 const MIN_AUDITED: usize = 1_000;

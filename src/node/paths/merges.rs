@@ -5,7 +5,7 @@
 
 use concord_checker::cluster::{Action, ActionOf, Cluster, Packet, letter};
 use concord_checker::stateright::Model as _;
-use concord_search::model::{Checkable as _, set_bound};
+use concord_search::model::{Checkable as _, PREEMPTIONS, SCRIPT, set_bound};
 
 use super::State;
 use crate::Model;
@@ -82,7 +82,9 @@ fn unmerged(model: &Model) -> Model {
     let mut copy = Cluster::new(adapter, model.bounds.clone(), |_| Vec::new()).with_real_network();
     let defaults = copy.bounds();
     for (name, value) in &model.bounds() {
+        // The surplus copies need further steps, which a schedule could rule out.
         if defaults.get(name) != Some(value)
+            && ![PREEMPTIONS, SCRIPT].contains(&name.as_str())
             && let Some(value) = value.as_u64()
         {
             set_bound(&mut copy, name, value).expect("the original has this bound");

@@ -10,15 +10,17 @@ use std::sync::Arc;
 use concord_checker::Check;
 use concord_checker::cluster::{ActionOf, ClientProgram, Cluster, ClusterBounds, Order, Timers};
 use concord_checker::extension::CheckExtension as _;
+use concord_checker::questions::Operator;
 use concord_search::model::{Bounds, Checkable, Kind, set_bound};
 use concord_search::restriction::Restriction;
 use concord_search::simulator::REVERSED_IDS;
 
 use crate::clocks::MILLION;
-use crate::cluster::{Adapter, Call, Tick};
+use crate::cluster::{Adapter, Call};
 use crate::consistency::Level;
 use crate::json::{Json, excerpt};
 use crate::paths::ended_timers;
+use crate::questions::{Asked, Reach};
 use crate::scenario::MAX_CALLS;
 use crate::table::{Step, Table};
 use crate::{Error, Model, Scenario};
@@ -63,9 +65,24 @@ pub(crate) struct Features {
     pub predicates: Vec<Predicate>,
     /// The names of the predicates that can be evaluated on one view at a time.
     pub local_invariants: BTreeSet<String>,
+    /// The questions about nodes in Rust. The invariants, `sometimes` and `eventually_always` are also `predicates`.
+    pub(crate) questions: Option<Arc<dyn Asked>>,
 }
 
 impl Features {
+    /// Returns whether a property has so far read no more of the nodes than their views.
+    pub(crate) fn reads_only_views(&self, name: &str) -> bool {
+        self.questions
+            .as_ref()
+            .is_none_or(|it| it.reach(name) == Reach::Views)
+    }
+
+    fn question_list(&self) -> Vec<(&'static str, Operator)> {
+        self.questions
+            .as_ref()
+            .map_or_else(Vec::new, |it| it.list())
+    }
+
     /// Starts each node of a scenario.
     ///
     /// # Errors
@@ -117,7 +134,7 @@ pub(crate) fn check(table: &Arc<Table>, scenario: &Scenario, features: &Features
     let reversed = |model: &Model| u64::from(model.protocol.reverses_ids);
     let mut model = model(table, scenario, features);
     model.protocol.timer_coverage = Arc::clone(&table.memo().timer_coverage);
-    check_of(model, features)
+    let check = check_of(model, features)
         // Another node's random choice disables these for a moment.
         .strongly_fair(|action| matches!(action, ActionOf::Start { .. } | ActionOf::Heal { .. }))
         .parameter_fn(CLOCK_DRIFT, drift, move |model, ppm| {
@@ -135,8 +152,16 @@ pub(crate) fn check(table: &Arc<Table>, scenario: &Scenario, features: &Features
         .parameter_fn(REVERSED_IDS, reversed, |model, value| {
             model.protocol.reverses_ids = switch(value)?;
             Ok(())
-        })
-        .reducible()
+        });
+    // A state with more budget may lie only behind the goal of a `leads_to`, and would then cover one before it.
+    if features
+        .question_list()
+        .iter()
+        .any(|(_, operator)| *operator == Operator::LeadsTo)
+    {
+        return check;
+    }
+    check.reducible()
 }
 
 /// Reads the value of a bound that is either off or on.
@@ -154,12 +179,7 @@ pub(crate) fn check_of(model: Model, features: &Features) -> Check<Model> {
         .may_stop()
         .weakly_fair(|action| matches!(action, ActionOf::Start { .. } | ActionOf::Heal { .. }))
         .strongly_fair(|action| match action {
-            ActionOf::Tick {
-                tick: Tick::Connection(taken),
-                ..
-            } => taken.kind.is_fair(),
-            // A timer with a duration need not fire if it is restarted or cancelled instead.
-            ActionOf::Tick { tick, .. } => !matches!(tick, Tick::Timeout(_)),
+            ActionOf::Tick { tick, .. } => tick.is_fair(),
             ActionOf::Call { .. } | ActionOf::Deliver { .. } => true,
             _ => false,
         })
@@ -168,6 +188,12 @@ pub(crate) fn check_of(model: Model, features: &Features) -> Check<Model> {
             ActionOf::Duplicate { .. } => Vec::new(),
             _ => ended_timers(model, state, action),
         });
+    if !scenario.script.is_empty() {
+        // No execution may stop within the script, not even before a fault.
+        check = check.strongly_fair_transitions(|_, state, _| {
+            Vec::from_iter(state.is_scripted().then_some(()))
+        });
+    }
     if has_free_calls {
         let calls = |model: &Model| model.protocol.max_calls.unwrap_or_default() as u64;
         check = check.parameter_fn("calls", calls, set_calls);
@@ -209,6 +235,12 @@ pub(crate) fn model(table: &Arc<Table>, scenario: &Scenario, features: &Features
         reverses_ids: false,
         has_connections: features.has_connections,
         timer_coverage: Arc::default(),
+        questions: features.questions.clone(),
+        records_steps: (features.questions.iter()).any(|all| {
+            all.list()
+                .iter()
+                .any(|(name, _)| all.reach(name) == Reach::LastStep)
+        }),
     };
     let clients = match listed {
         Some(lists) => clients(
@@ -236,7 +268,10 @@ pub(crate) fn model(table: &Arc<Table>, scenario: &Scenario, features: &Features
         faults: scenario.faults(),
         ..ClusterBounds::default()
     };
-    let cluster = Cluster::new(nodes, bounds, |_| Vec::new()).with_backups(scenario.backups);
+    let cluster = Cluster::new(nodes, bounds, |_| Vec::new())
+        .with_backups(scenario.backups)
+        .with_preemptions(scenario.preemptions)
+        .with_script(scenario.script.clone());
     match scenario.timer_messages {
         Some(count) => cluster.with_timer_messages(count),
         None if scenario.slow_timers || scenario.fast_timers || scenario.bounds_all_timers() => {

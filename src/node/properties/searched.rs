@@ -2,6 +2,7 @@
 
 use concord_checker::Check;
 use concord_checker::cluster::{self, Protocol as _};
+use concord_checker::questions::{Operator, Part};
 use concord_search::model::Kind;
 use concord_search::omission::Omission;
 
@@ -14,6 +15,7 @@ use crate::consistency::Consistency;
 use crate::executor::Evaluation;
 use crate::json::Json;
 use crate::operations::Operations;
+use crate::questions::{Reach, violation};
 use crate::sightings::Sightings;
 use crate::{Model, Scenario};
 
@@ -48,6 +50,11 @@ pub(super) fn with_properties(
         check = with_property(check, &property, has_free_calls);
         check = with_premises(check, &property);
     }
+    for (name, operator) in features.question_list() {
+        if matches!(operator, Operator::LeadsTo | Operator::Maximize) {
+            check = with_question(check, name, operator);
+        }
+    }
     if scenario.converges && !may_have_view {
         let message = "`converges` needs a `view`, and the node has none at its start; give it one, or set `converges = false`";
         check = check.omits(Omission::new("no_view", message));
@@ -74,7 +81,42 @@ fn with_property(check: Check<Model>, property: &Property, has_free_calls: bool)
     let property = property.clone();
     check
         .stated(property.statement())
-        .explains(move |model, state| Searched { model, state }.explanation(&property))
+        .explains_path(move |model, states, _| {
+            let last = Searched::last(model, states);
+            last.explanation(&property, own_explanation(model, name, states))
+        })
+}
+
+/// Adds a question that only the states of the model can answer.
+fn with_question(check: Check<Model>, name: &'static str, operator: Operator) -> Check<Model> {
+    let value = move |model: &Model, state: &State, part| {
+        let searched = Searched { model, state };
+        if operator.is_goal(part) && searched.has_failed() {
+            return 1;
+        }
+        let nodes = &model.protocol;
+        let questions = nodes.questions.as_ref().filter(|_| !searched.is_starting());
+        let value = questions.map_or(Ok(0), |it| it.value(nodes, name, part, state));
+        value.unwrap_or_else(|why| {
+            nodes
+                .table
+                .abort(format_args!("in the property `{name}`: {why}"))
+        })
+    };
+    let mut check = operator.ask(check, name, value);
+    if operator == Operator::LeadsTo {
+        check =
+            check.stated("Whenever the first predicate holds, the second one holds then or later.");
+    }
+    check.explains_path(move |model, states, _| {
+        let own = own_explanation(model, name, states).unwrap_or_default();
+        table::with_facts(&own, table::readings(&Searched::last(model, states)))
+    })
+}
+
+fn own_explanation(model: &Model, name: &str, states: &[State]) -> Option<String> {
+    let nodes = &model.protocol;
+    nodes.questions.as_ref()?.explain(nodes, name, states)
 }
 
 fn with_premises(mut check: Check<Model>, property: &Property) -> Check<Model> {
@@ -97,16 +139,28 @@ fn failure(state: &State, property: &str) -> Option<String> {
     })
 }
 
-impl Searched<'_> {
+impl<'a> Searched<'a> {
+    fn last(model: &'a Model, states: &'a [State]) -> Self {
+        let state = states.last().expect("a path has a state");
+        Searched { model, state }
+    }
+
+    fn has_failed(&self) -> bool {
+        self.state.machines().any(|(_, node)| node.has_failed())
+    }
+
+    /// Returns whether a node is in the middle of its start. It has no view yet, but is not down.
+    fn is_starting(&self) -> bool {
+        !self.model.protocol.is_simplified
+            && self.state.machines().any(|(_, node)| node.state.is_none())
+    }
+
     /// Returns whether a property's predicate holds. The failure of a node is reported once, not as one of liveness too.
     fn satisfies(&self, property: &Property) -> bool {
-        let Searched { model, state } = self;
+        let state = self.state;
         let holds = || property.violation(self).is_none();
-        let has_failed = || state.machines().any(|(_, node)| node.has_failed());
-        // A node that is in the middle of its start has no view yet, but is not down.
-        let is_starting = || {
-            !model.protocol.is_simplified && state.machines().any(|(_, node)| node.state.is_none())
-        };
+        let has_failed = || self.has_failed();
+        let is_starting = || self.is_starting();
         match (property, property.kind()) {
             (Property::Predicate(_), Kind::Sometimes) => !is_starting() && holds(),
             (Property::Predicate(_), Kind::Always) => is_starting() || holds(),
@@ -118,8 +172,13 @@ impl Searched<'_> {
         }
     }
 
-    fn explanation(&self, property: &Property) -> String {
-        let text = property.explanation(self, &property.violation(self).unwrap_or_default());
+    /// Explains a violation. The user's `own` sentence comes first, unless the predicate has panicked.
+    fn explanation(&self, property: &Property, own: Option<String>) -> String {
+        let why = property
+            .violation(self)
+            .filter(|why| !why.is_empty())
+            .or(own);
+        let text = property.explanation(self, &why.unwrap_or_default());
         let has_ticks = |(_, machine)| !self.model.protocol.ticks(machine).is_empty();
         match property {
             Property::Quiesces if self.state.machines().any(has_ticks) => {
@@ -186,7 +245,21 @@ impl Observation for Searched<'_> {
     }
 
     fn evaluate(&self, evaluation: Evaluation) -> Option<String> {
-        self.model.protocol.table.violation(evaluation)
+        let (nodes, name) = (&self.model.protocol, evaluation.name);
+        let reads_more = || {
+            nodes
+                .questions
+                .as_ref()
+                .filter(|it| it.reach(name) > Reach::Views)
+        };
+        let of_views = reads_more()
+            .is_none()
+            .then(|| nodes.table.violation(evaluation));
+        // That evaluation may have been the first to read more.
+        match reads_more() {
+            Some(questions) => violation(questions.value(nodes, name, Part::Measure, self.state)),
+            None => of_views.flatten(),
+        }
     }
 
     fn check_history(&self, consistency: Consistency, check: &HistoryCheck<'_>) -> Option<String> {

@@ -238,8 +238,7 @@ impl Property {
     /// Adds the values that the property has read to the reason of a [violation](Property::violation).
     pub(crate) fn explanation(&self, cluster: &impl Observation, why: &str) -> String {
         let list = |texts: Vec<String>| texts.join(", ");
-        let reading = |node| reading(node, cluster.view(node), cluster.is_running(node));
-        let readings = || list((0..cluster.nodes()).map(reading).collect());
+        let readings = || readings(cluster);
         match self {
             Property::Consistent(_) => why.to_owned(),
             Property::ExpectedValue(expected) => format!("expected {expected}, but {}", readings()),
@@ -254,6 +253,12 @@ impl Property {
             _ => with_facts(why, readings()),
         }
     }
+}
+
+/// Returns the view of each node as text.
+pub(super) fn readings(cluster: &impl Observation) -> String {
+    let reading = |node| reading(node, cluster.view(node), cluster.is_running(node));
+    Vec::from_iter((0..cluster.nodes()).map(reading)).join(", ")
 }
 
 fn agreed_view(cluster: &impl Observation) -> Option<&Json> {
@@ -281,7 +286,7 @@ pub(crate) fn failure(node: u8, failure: &Failure) -> (&'static str, String) {
 }
 
 /// Returns the explanation of a predicate, which may be empty, with the values that it has read.
-fn with_facts(why: &str, facts: String) -> String {
+pub(super) fn with_facts(why: &str, facts: String) -> String {
     if why.is_empty() || facts.is_empty() {
         why.to_owned() + &facts
     } else {

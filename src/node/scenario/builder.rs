@@ -119,6 +119,33 @@ impl Scenario {
         self
     }
 
+    /// Bounds the steps that depart from a fair default order, so that a search reaches more nodes.
+    ///
+    /// In that order, each exchange of messages ends before a timer, a call or a fault follows, and the nodes' timers
+    /// take turns. Any other step is a preemption, as is a crash within a step.
+    pub fn preemptions(mut self, count: u8) -> Self {
+        self.preemptions = Some(count);
+        self
+    }
+
+    /// Makes every execution begin with these steps, in the words of a counterexample. A step may omit its message.
+    ///
+    /// The steps make the scenario's calls and spend its faults. One that is impossible or ambiguous is an error of the
+    /// check, which lists the possible ones.
+    ///
+    /// # Example
+    ///
+    /// ```
+    /// # mod concord { pub use concord_node as node; }
+    /// use concord::node::Scenario;
+    ///
+    /// let scenario = Scenario::without_faults().crashes(1).script(["timer gossip at a", "deliver a -> b", "crash a"]);
+    /// ```
+    pub fn script<S: Into<String>>(mut self, steps: impl IntoIterator<Item = S>) -> Self {
+        self.script = steps.into_iter().map(Into::into).collect();
+        self
+    }
+
     /// Makes a timer wait while a link holds this many of its messages.
     pub fn timer_messages(mut self, count: u8) -> Self {
         self.timer_messages = Some(count);

@@ -78,6 +78,7 @@ fn of_key(place: Place, key: &str, value: &Value) -> Option<String> {
         ("delivery", _) => r#""causal", "per_sender", "any" or "never""#,
         ("faulty_nodes", _) => "a list of indices of nodes, such as [0, 1]",
         ("linearizable" | "causal" | "eventual", _) => r#"a data type, such as "register""#,
+        ("script", _) => r#"a list of steps, such as ["timer at a", "deliver a -> b"]"#,
         ("timeout", _) => "a number of seconds",
         ("max_delay" | "clock_skew", _) => "a number of milliseconds",
         (_, "u8") => "a whole number from 0 to 255",

@@ -42,6 +42,7 @@ const MAX_NODES: usize = 8;
 const MAX_CLIENTS_PER_NODE: usize = 8;
 /// The maximum number of calls of one client.
 pub(crate) const MAX_CALLS: usize = 255;
+const MAX_SCRIPTED_STEPS: usize = 10_000;
 const DEFAULT_CALLS: usize = 3;
 
 /// The keys of a scenario file that no saved step and no verdict on it depends on. A counterexample has its own `nodes`.
@@ -88,6 +89,8 @@ pub struct Scenario {
     pub(crate) power_loss: Option<bool>,
     faulty_nodes: Option<Vec<usize>>,
     order: Order,
+    pub(crate) preemptions: Option<u8>,
+    pub(crate) script: Vec<String>,
     pub(crate) slow_timers: bool,
     pub(crate) fast_timers: bool,
     pub(crate) timer_messages: Option<u8>,
@@ -173,6 +176,8 @@ impl Default for Scenario {
             power_loss: None,
             faulty_nodes: None,
             order: Order::Any,
+            preemptions: None,
+            script: Vec::new(),
             slow_timers: false,
             fast_timers: false,
             timer_messages: None,
@@ -290,6 +295,18 @@ impl Scenario {
         ))
     }
 
+    /// Checks the scenario of nodes that simulate a machine.
+    ///
+    /// # Errors
+    ///
+    /// If it has a key that needs the states of a search.
+    pub(crate) fn validate_with_machine(&self) -> Result<(), String> {
+        if self.preemptions.is_none() && self.script.is_empty() {
+            return Ok(());
+        }
+        Err("`preemptions` and `script` need a node that can be searched, which a program on the runtimes for asyncio and Node.js cannot; remove them".to_owned())
+    }
+
     fn validate(&self) -> Result<(), String> {
         let ensure = |condition: bool, why: String| condition.then_some(()).ok_or(why);
         let lists = self.listed_calls();
@@ -316,6 +333,8 @@ impl Scenario {
             (1..=MAX_CLIENTS_PER_NODE).contains(&self.clients_per_node),
             format!("`clients_per_node` must be from 1 to {MAX_CLIENTS_PER_NODE}"),
         )?;
+        let why = format!("`script` has at most {MAX_SCRIPTED_STEPS} steps");
+        ensure(self.script.len() <= MAX_SCRIPTED_STEPS, why)?;
         self.validate_levels()?;
         self.validate_timers()?;
         let why = "`power_loss` turns some crashes into power losses, so it needs `crashes`";
@@ -346,6 +365,8 @@ impl Scenario {
             ("quiesces", self.quiesces),
             ("clients_per_node", self.clients_per_node > 1),
             ("faulty_nodes", self.faulty_nodes.is_some()),
+            ("preemptions", self.preemptions.is_some()),
+            ("script", !self.script.is_empty()),
             ("clock_drift", self.clock_drift.is_some()),
             ("max_delay", self.max_delay.is_some()),
             ("clock_skew", self.clock_skew.is_some()),

@@ -22,7 +22,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use concord_checker::cluster::{ClientProgram, Faults};
 use concord_logs::history::Model as DataType;
-use concord_search::model::Bounds;
+use concord_search::model::{Bounds, PREEMPTIONS};
 use concord_search::omission::Omission;
 use concord_search::restriction::Restriction;
 use concord_search::simulator::{
@@ -41,7 +41,7 @@ use crate::activity;
 use crate::clocks::MILLION;
 use crate::cluster::{Adapter, Call};
 use crate::properties::table::{ASSERTIONS, NO_CALL, NO_EXCEPTION, Premise, Property};
-use crate::properties::{CLOCK_DRIFT, Features, UNMERGED, bounded_model};
+use crate::properties::{CLOCK_DRIFT, Features, UNMERGED, bounded_model, model};
 use crate::scenario::MAX_CALLS;
 use crate::table::Table;
 
@@ -295,6 +295,7 @@ impl Simulator for NodeSimulator {
     fn checks(&self, property: &str) -> bool {
         [NO_EXCEPTION, ASSERTIONS].contains(&property)
             || self.properties.iter().any(|it| it.name() == property)
+                && self.features.reads_only_views(property)
     }
 
     fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
@@ -305,8 +306,18 @@ impl Simulator for NodeSimulator {
         self.runtime.work()
     }
 
+    fn has_default_order(&self) -> bool {
+        true
+    }
+
     fn can_reverse_ids(&self) -> bool {
-        self.runtime.takes_id_seed()
+        // A script may name a message by an id in it, or follow a branch that only one order takes.
+        let can_follow_script = || {
+            let mut reversed = model(&self.table, &self.scenario, &self.features);
+            reversed.protocol.reverses_ids = true;
+            reversed.can_follow_script()
+        };
+        self.runtime.takes_id_seed() && (self.scenario.script.is_empty() || can_follow_script())
     }
 
     fn profile(&self, scope: &Scope) -> Profile {
@@ -324,7 +335,13 @@ impl Simulator for NodeSimulator {
         kinds.extend((nodes > 1).then_some(EventKind::Deliver));
         let unlimited = faults.clone().filter(|budget| budget.2.is_none());
         let mut lifted = Vec::from_iter(unlimited.map(|(_, name, _)| name));
-        lifted.extend([CLOCK_DRIFT, UNMERGED, REVERSED_IDS, "timer_messages"]);
+        lifted.extend([
+            CLOCK_DRIFT,
+            UNMERGED,
+            REVERSED_IDS,
+            PREEMPTIONS,
+            "timer_messages",
+        ]);
         let mut limits =
             Vec::from_iter(faults.filter_map(|(_, name, max)| Some(format!("{name}={}", max?))));
         match plan.workload {
