@@ -25,6 +25,8 @@ mod manual {
     struct DataType;
     #[doc = include_str!("../../../docs/use/code/model.md")]
     struct Model;
+    #[doc = include_str!("../../../docs/use/code/design.md")]
+    struct Design;
     #[doc = include_str!("../../../docs/use/code/node.md")]
     struct Node;
     #[doc = include_str!("../../../docs/use/code/prove.md")]
