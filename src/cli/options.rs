@@ -174,6 +174,23 @@ pub(crate) struct BoundChange {
 }
 
 impl BoundChange {
+    /// Applies each change to the models that have its bound, and fails if none has.
+    pub(crate) fn apply_to_any(
+        changes: &[Self],
+        models: &mut [Selected],
+        registry: &Registry,
+    ) -> anyhow::Result<()> {
+        for change in changes.chunks(1) {
+            let apply = |model: &mut Selected| Self::apply(change, &mut *model.subject, registry);
+            let results = Vec::from_iter(models.iter_mut().map(apply));
+            results
+                .into_iter()
+                .reduce(|first, next| first.or_else(|why| next.map_err(|_| why)))
+                .transpose()?;
+        }
+        Ok(())
+    }
+
     /// Applies the changes to a model, and fails if it rejects one.
     pub(crate) fn apply(
         changes: &[Self],
@@ -212,13 +229,53 @@ impl FromStr for BoundChange {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let BoundList { name, values } = text.parse()?;
+        match values[..] {
+            [to] => Ok(BoundChange { name, to }),
+            _ => Err("expected one number, because only `check` takes a list"),
+        }
+    }
+}
+
+/// One or more values for a bound, such as `replicas=2,3,4`.
+#[derive(Clone)]
+pub(crate) struct BoundList {
+    pub(crate) name: String,
+    pub(crate) values: Vec<u64>,
+}
+
+impl BoundList {
+    /// Returns every combination of the values. The last list varies fastest.
+    pub(crate) fn product(lists: &[Self]) -> Vec<Vec<BoundChange>> {
+        let mut sizes = vec![Vec::new()];
+        for BoundList { name, values } in lists {
+            let change = |&to| BoundChange {
+                name: name.clone(),
+                to,
+            };
+            let extended = |size: Vec<BoundChange>| {
+                values
+                    .iter()
+                    .map(move |to| [&size[..], &[change(to)]].concat())
+            };
+            sizes = sizes.into_iter().flat_map(extended).collect();
+        }
+        sizes
+    }
+}
+
+impl FromStr for BoundList {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         const EXPECTED: &str = "expected the name of a bound and a number, such as calls=4";
-        let (name, to) = text.split_once('=').ok_or(EXPECTED)?;
-        let to = to.trim().parse().map_err(|_| EXPECTED)?;
+        let (name, values) = text.split_once('=').ok_or(EXPECTED)?;
+        let values = values.split(',').map(|value| value.trim().parse());
+        let values = values.collect::<Result<_, _>>().map_err(|_| EXPECTED)?;
         let name = name.trim().to_owned();
         match name.is_empty() {
             true => Err(EXPECTED),
-            false => Ok(BoundChange { name, to }),
+            false => Ok(BoundList { name, values }),
         }
     }
 }
@@ -349,7 +406,7 @@ mod tests {
                 .map(|duration| std::time::Instant::now() + duration)
                 .is_ok()
         });
-        Fuzzer::new(["calls=4"]).run_text(|text| text.parse::<BoundChange>().is_ok());
+        Fuzzer::new(["calls=4", "calls=2,3"]).run_text(|text| text.parse::<BoundList>().is_ok());
         Fuzzer::new(["1/4"]).run_text(|text| {
             text.parse()
                 .map(|Partition { part, of }| assert!(1 <= part && part <= of))

@@ -26,6 +26,9 @@ use crate::text::{self, BOLD, Layout, MAX_NAMES, YELLOW, counted, grouped};
 use crate::watchdog::Watchdog;
 use crate::{Console, exit};
 
+/// The number of witnesses that are printed for a built-in model, which has dozens.
+const RAREST_WITNESSES: usize = 3;
+
 /// Take random walks through a model, and shrink the counterexamples.
 ///
 /// Each walk ends with fair steps and a check of liveness. A CRDT or a node runs on live replicas.
@@ -95,6 +98,10 @@ pub struct RandomWalks {
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     #[arg(help_heading = "Limits")]
     pub timeout: Option<Duration>,
+
+    /// Say for every witness of a built-in model how many walks reach it, and not only for the rarest.
+    #[arg(short, long, help_heading = "Output", hide_short_help = true)]
+    verbose: bool,
 
     /// How much of each state to print in a counterexample.
     #[arg(long, value_enum, default_value_t)]
@@ -189,16 +196,7 @@ impl RandomWalks {
     /// Returns the models to simulate, with their bounds and options set.
     fn select(&self, registry: &Registry) -> Result<Vec<Selected>> {
         let mut selected = registry.select_check(&self.name)?;
-        for change in self.bound.chunks(1) {
-            // As in `check`, a bound changes the models that have it.
-            let results: Vec<_> = selected
-                .iter_mut()
-                .map(|model| BoundChange::apply(change, &mut *model.subject, registry))
-                .collect();
-            if results.iter().all(Result::is_err) {
-                results.into_iter().collect::<Result<()>>()?;
-            }
-        }
+        BoundChange::apply_to_any(&self.bound, &mut selected, registry)?;
         let mut options = CheckOptions::default();
         options.only.clone_from(&self.property);
         options.no_deadlock = self.deadlock;
@@ -312,7 +310,13 @@ impl RandomWalks {
         registry: &Registry,
         console: &mut Console<'_>,
     ) -> Result<()> {
-        console.print(self.covered(run, console.width))?;
+        let shows_all = self.verbose || registry.has_own_models();
+        let witnesses = if shows_all {
+            usize::MAX
+        } else {
+            RAREST_WITNESSES
+        };
+        console.print(self.covered(run, witnesses, console.width))?;
         let has_timed_out = run.stop == Some(Stop::Time);
         if has_timed_out && run.cuts.is_empty() && run.findings.is_empty() {
             console.print(format_args!(
@@ -348,7 +352,7 @@ impl RandomWalks {
     }
 
     /// Renders the coverage of the walks.
-    fn covered(&self, run: &Run, terminal: Option<usize>) -> String {
+    fn covered(&self, run: &Run, max_witnesses: usize, terminal: Option<usize>) -> String {
         let coverage = run.coverage;
         let sampled = run.sampled.as_ref();
         let mut output = format!(
@@ -379,6 +383,7 @@ impl RandomWalks {
                 "never reached",
                 text::some(unreached.map(|property| property.name.as_str()), MAX_NAMES),
             ),
+            ("reached", text::witnesses(run, max_witnesses)),
             (
                 "sampled",
                 sampled.map(Sampling::to_string).unwrap_or_default(),

@@ -9,7 +9,7 @@ use concord_checker::registry::{Origin, Status, Variant};
 use concord_search::counterexample::explanation::Explanation;
 use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::text::{Line, States, tell_path};
-use concord_search::model::Bounds;
+use concord_search::model::{Bounds, Verdict};
 use concord_search::readable::{self, visible};
 use concord_search::sampling::Sampling;
 
@@ -89,6 +89,31 @@ pub(crate) fn caveats(run: &Run) -> Vec<String> {
         .chain(run.caveats())
         .chain(warnings)
         .collect()
+}
+
+/// Formats a run's number of states. A pair invariant replaces the search, and leaves none.
+pub(crate) fn states(count: usize) -> String {
+    if count == 0 {
+        "-".to_owned()
+    } else {
+        grouped(count as u64)
+    }
+}
+
+/// Says how many walks have reached each of the `max` rarest witnesses.
+pub(crate) fn witnesses(run: &Run, max: usize) -> String {
+    let reached = run
+        .properties
+        .iter()
+        .filter(|it| it.verdict == Verdict::Reached);
+    let mut counts = Vec::from_iter(reached.filter_map(|it| Some((it.walks?, &it.name))));
+    counts.sort_by_key(|(walks, _)| walks.reached);
+    let texts = Vec::from_iter(
+        counts
+            .iter()
+            .map(|(walks, name)| format!("{} in {walks}", visible(name))),
+    );
+    some(texts.iter().map(String::as_str), max)
 }
 
 /// Formats a duration: `0.4 s`, `123 s`.

@@ -53,6 +53,8 @@ const LINES: &[(&str, &[&str])] = &[
             "2 %",
             "1 NODE -v --states full --out found --junit node.xml",
             "1 NODE --format json",
+            "1 NODE --bound crashes=0,1",
+            "1 NODE --format csv",
             "1 NODE --checkpoint checkpoint",
             "2 --node ./% --junit absent.xml",
             "2 --node ./dying --junit dying.xml",

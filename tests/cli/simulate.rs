@@ -37,6 +37,24 @@ fn walks_depend_on_the_seed_but_not_on_thread_count() {
 }
 
 #[test]
+fn walks_that_reach_a_witness_are_counted() {
+    let arguments = "simulate tank/guarded --walks 50 --depth 4";
+    let document = toys(&format!("{arguments} --format json")).document();
+    assert_valid(&document);
+    let walks = &document["runs"][0]["properties"][1]["walks"];
+    let reached = walks["reached"].as_u64().unwrap();
+    assert!(
+        (1..50).contains(&reached) && walks["total"] == 50,
+        "{walks}"
+    );
+    assert!(
+        toys(arguments)
+            .output
+            .contains(&format!("is_full in {reached} of 50"))
+    );
+}
+
+#[test]
 fn panic_during_a_walk_is_a_counterexample() {
     let ran = toys("simulate panicking");
     assert_eq!(ran.code, 1);

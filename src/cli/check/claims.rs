@@ -62,7 +62,7 @@ impl<'a> Claim<'a> {
     fn is_search(&self) -> bool {
         self.assurance.proof.is_none()
             && self.assurance.induction.is_none()
-            && self.run.strategy != Strategy::Simulation
+            && !matches!(self.run.strategy, Strategy::Simulation | Strategy::Pairs)
     }
 
     fn restrictions(&self) -> &[Restriction] {
@@ -74,7 +74,7 @@ impl<'a> Claim<'a> {
     }
 
     /// Returns the run's name and bounds, followed by indented lines.
-    fn lines(&self) -> Vec<String> {
+    fn lines(&self, with_witnesses: bool) -> Vec<String> {
         let bounds = self.run.bounds_text();
         let heading = format!("{}: {bounds}", self.run.name());
         let mut lines = vec![heading.trim_end().to_owned()];
@@ -104,6 +104,10 @@ impl<'a> Claim<'a> {
             lines.push(format!("  sampled: {sampled}"));
             lines.extend(sampled.restrictions_line().map(|line| format!("  {line}")));
         }
+        let witnesses = text::witnesses(self.run, usize::MAX);
+        if with_witnesses && !witnesses.is_empty() {
+            lines.push(format!("  reached: {witnesses}"));
+        }
         lines
     }
 }
@@ -122,7 +126,7 @@ pub(super) fn text(
         .filter_map(|it| Claim::of(it, is_verbose, is_detailed))
         .collect();
     let mut lines = if is_verbose {
-        claims.iter().flat_map(Claim::lines).collect()
+        claims.iter().flat_map(|it| it.lines(true)).collect()
     } else {
         abridged(check, &claims)
     };
@@ -163,11 +167,14 @@ pub(super) fn scope(check: &Check, done: &[Run]) -> Vec<String> {
 /// bounds.
 fn abridged(check: &Check, claims: &[Claim<'_>]) -> Vec<String> {
     if claims.len() <= MAX_CLAIMS {
-        return claims.iter().flat_map(Claim::lines).collect();
+        return claims
+            .iter()
+            .flat_map(|it| it.lines(check.has_own_models))
+            .collect();
     }
     let correct = claims.iter().filter(|it| it.run.is_correct());
     if check.has_own_models {
-        return correct.flat_map(Claim::lines).collect();
+        return correct.flat_map(|it| it.lines(true)).collect();
     }
     let searched = Vec::from_iter(correct.filter(|it| it.is_exhaustive() && it.is_search()));
     let mut names = Vec::from(COMMON_BOUNDS);

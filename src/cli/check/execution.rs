@@ -164,7 +164,7 @@ impl Check {
         elapsed: Duration,
         console: &mut Console<'_>,
     ) -> Result<()> {
-        if self.bound.is_empty() || run.is_strict || run.assurance.is_none() {
+        if self.bound.is_empty() {
             return Ok(());
         }
         let Some(model) = registry.find(&run.model) else {
@@ -183,10 +183,6 @@ impl Check {
             "{}: never taken or reached within these bounds: {names}",
             run.model
         ));
-        if let Some(assurance) = &mut run.assurance {
-            let restriction = format!("--bound waives {names}");
-            assurance.restrictions.push(restriction.into());
-        }
         Ok(())
     }
 

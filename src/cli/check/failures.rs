@@ -313,10 +313,14 @@ fn extent(check: &Check, run: &Run) -> String {
     let open = run.properties.iter().filter(is_open);
     let open: Vec<_> = open.map(|property| property.name.as_str()).collect();
     let states = counted(run.states, "state");
-    let mut stop_reason = if run.complete {
+    let mut stop_reason = if run.strategy == Strategy::Pairs {
+        match run.stop {
+            Some(_) => format!("ended by {limit}"),
+            None if run.complete => "covered by the pair invariant".to_owned(),
+            None => "--method pairs gives no pass".to_owned(),
+        }
+    } else if run.complete {
         format!("covered {states}")
-    } else if run.strategy == Strategy::Pairs && run.stop.is_none() {
-        "--method pairs gives no pass".to_owned()
     } else {
         format!("ended by {limit} after {states} at depth {}", run.depth)
     };

@@ -14,7 +14,7 @@ use concord_search::readable::{cut, visible, visible_lines};
 use super::failures::{stop_reason, unexpected, why, with_verdict};
 use super::{Check, claims, summary, table};
 use crate::Console;
-use crate::text::{WRITABLE, counted, grouped};
+use crate::text::{self, WRITABLE, counted};
 
 /// Maximum number of failures whose counterexample the summary shows.
 const MAX_DIAGRAMS: usize = 3;
@@ -149,7 +149,7 @@ impl Summary {
                 number(Judgement::Pass),
                 number(Judgement::Fail),
                 number(Judgement::Inconclusive),
-                grouped(states as u64)
+                text::states(states)
             )?;
         }
         let failures = failed.iter().enumerate();

@@ -22,15 +22,16 @@ mod restrictions;
 pub(crate) mod resume;
 mod runner;
 pub(crate) mod saved;
+mod sizes;
 pub(crate) mod summary;
 mod table;
-mod waiver;
+pub(crate) mod waiver;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use clap::Args;
+use clap::{Args, ValueEnum};
 use concord_checker::registry::Reduction;
 use concord_search::disk::Disk;
 use concord_search::limits::Limits;
@@ -38,8 +39,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::Console;
 use crate::options::{
-    Allowed, BoundChange, BudgetName, Format, MethodName, Partition, StateFilter, StatesShown,
-    cores, parse_seconds, parse_size,
+    Allowed, BoundChange, BoundList, BudgetName, Format, MethodName, Partition, StateFilter,
+    StatesShown, cores, parse_seconds, parse_size,
 };
 use crate::registry::{Registry, Which};
 use crate::watchdog::Watchdog;
@@ -61,6 +62,7 @@ Examples:
   concord check 'counter/*@upstream'             all runs that match a pattern
   concord check counter/transfer@correct --budget full --threads 8
   concord check counter/network --bound calls=2 --bound data_losses=0
+  concord check counter/crdt@correct --bound replicas=2,3 --format csv
   concord check counter/transfer@correct --budget full --memory 1G --checkpoint run
   concord check --format json --junit check.xml --out counterexamples
 
@@ -100,7 +102,14 @@ pub struct Check {
     /// Change a bound in the models that have it, for example `calls=4`. May be repeated. A variant may escape under
     /// smaller bounds. If no selected model has the bound, the error names those that do. A lowered bound waives the
     /// requirements that it rules out. Every model has the bound `depth`, the number of steps from an initial state.
-    #[arg(long, value_name = "NAME=N", help_heading = "What to check")]
+    /// A list, as in `replicas=2,3,4`, gives a table with a row for each run and size. The limits then apply to each
+    /// row, and --out gets a folder for each size.
+    #[arg(long = "bound", value_name = "NAME=N", help_heading = "What to check")]
+    #[serde(skip)]
+    bound_lists: Vec<BoundList>,
+
+    /// The size that this process checks.
+    #[arg(skip)]
     bound: Vec<BoundChange>,
 
     /// Number of threads, shared among the runs (default: one per core). Does not affect the result.
@@ -272,8 +281,19 @@ pub struct Check {
     #[serde(default)]
     filter: StateFilter,
 
-    /// Output format. `json` prints one `concord.check/1` document.
-    #[arg(long, value_enum, default_value_t, help_heading = "Output")]
+    /// Output format. `json` prints one `concord.check/1` document, and `csv` a row for each run and size.
+    #[arg(
+        long = "format",
+        value_name = "FORMAT",
+        value_enum,
+        default_value_t,
+        help_heading = "Output"
+    )]
+    #[serde(skip)]
+    output: Output,
+
+    /// The format of the report on one size.
+    #[arg(skip)]
     format: Format,
 
     /// Also write a JUnit report to this file. It has a suite for each model and a case for each run. To protect
@@ -327,6 +347,23 @@ pub struct Check {
     #[arg(skip)]
     #[serde(default)]
     has_node: bool,
+
+    /// The row of a table that this process checks.
+    #[arg(skip)]
+    #[serde(skip)]
+    job: Option<sizes::Job>,
+}
+
+/// The values of `--format`.
+#[derive(Clone, Copy, Default, PartialEq, ValueEnum)]
+enum Output {
+    /// Human-readable text.
+    #[default]
+    Human,
+    /// Versioned JSON documents.
+    Json,
+    /// A table of comma-separated values.
+    Csv,
 }
 
 /// The level of detail of human output.
@@ -351,6 +388,15 @@ impl Check {
         self.has_own_models = registry.has_own_models();
         self.has_node = registry.has_node();
         console.catch_signals()?;
+        if !self.is_table() {
+            self.bound
+                .extend(BoundList::product(&self.bound_lists).concat());
+        } else if !self.take_job()? {
+            return self.print_table(registry, console);
+        }
+        if self.output == Output::Json {
+            self.format = Format::Json;
+        }
         // A node's process and a solver have timeouts of their own.
         let is_watched = !self.has_node && self.prove_flags.is_none();
         let _watchdog = is_watched

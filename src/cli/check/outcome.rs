@@ -70,6 +70,9 @@ impl Plan {
         if let Some(file) = &self.check.junit {
             junit::write(file, &self.check, &report.runs, seconds)?;
         }
+        if let Some((job, run)) = self.check.job.as_ref().zip(report.runs.first()) {
+            job.report(&self.check, run)?;
+        }
         match self.check.format {
             Format::Json => {
                 console.print_document(&document::of(&report, self.skipped.as_deref()))?

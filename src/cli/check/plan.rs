@@ -17,7 +17,11 @@ pub(super) struct Plan {
     pub(super) selected: Vec<Selected>,
     /// The names of the runs that `--no-comparisons` has skipped, if that flag was given.
     pub(super) skipped: Option<Vec<String>>,
+    pub(super) refused: Vec<Refused>,
 }
+
+/// A model, and a bound that does not change it.
+type Refused = (&'static str, BoundChange);
 
 impl Plan {
     pub(super) fn run_count(&self) -> usize {
@@ -34,10 +38,13 @@ impl Check {
             registry.named = registry.named.into_iter().map(Named::may_stop).collect();
         }
         let mut selected = registry.select(&self.names, self.which())?;
+        if let Some(job) = &self.job {
+            job.select(&mut selected);
+        }
         let subjects = selected.iter().map(|it| &it.subject);
         let with_variants = subjects.filter(|it| !it.faults().is_empty());
         self.with_variants = with_variants.map(|it| it.name().to_owned()).collect();
-        self.change_bounds(&registry, &mut selected, console)?;
+        let refused = self.change_bounds(&registry, &mut selected, console)?;
         set_options(&mut selected, &self.options(), budget)?;
         let skipped = if self.no_comparisons {
             Some(skip_comparisons(&mut selected, budget)?)
@@ -71,6 +78,7 @@ impl Check {
             registry,
             selected,
             skipped,
+            refused,
         })
     }
 
@@ -80,7 +88,8 @@ impl Check {
         registry: &Registry,
         selected: &mut [Selected],
         console: &mut Console<'_>,
-    ) -> Result<()> {
+    ) -> Result<Vec<Refused>> {
+        let mut refused = Vec::new();
         for change @ BoundChange { name, to } in &self.bound {
             let mut objections = Vec::new();
             for selected in selected.iter_mut() {
@@ -89,7 +98,10 @@ impl Check {
                     objections.push(format!("{model}: {why}"));
                 } else if self.budget == BudgetName::Full && is_ignored_in_full(selected, name) {
                     objections.push(format!("{model}: --budget full ignores it"));
+                } else {
+                    continue;
                 }
+                refused.push((model, change.clone()));
             }
             if objections.len() == selected.len() {
                 return Err(change.refusal(selected[0].subject.name(), &objections[0], registry));
@@ -101,7 +113,7 @@ impl Check {
                 ));
             }
         }
-        Ok(())
+        Ok(refused)
     }
 
     fn options(&self) -> CheckOptions {

@@ -7,7 +7,7 @@ use concord_search::readable;
 
 use crate::console::Style;
 use crate::registry::Selected;
-use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
+use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted};
 
 /// Returns the word for a run's verdict, and its colour.
 pub fn verdict(run: &Run) -> (&'static str, Style) {
@@ -76,8 +76,12 @@ impl Table {
         text.push_str(&format!(
             "  {:<width$.width$}  {style}{word:<12}{style:#}  {:>10}  {:>5}  {:>7}\n",
             run.variant,
-            grouped(run.states as u64),
-            run.depth,
+            text::states(run.states),
+            if run.states == 0 {
+                "-".to_owned()
+            } else {
+                run.depth.to_string()
+            },
             text::seconds(run.seconds)
         ));
         let own = run.bounds.iter();

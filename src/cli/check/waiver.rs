@@ -31,7 +31,7 @@ const NEVER_WAIVED: [&str; 4] = [
 ///
 /// An omission remains if the second search does not decide it, but then does not fail the run. The state limit of
 /// `limits` does not apply to that search.
-pub(super) fn apply(
+pub(crate) fn apply(
     run: &mut Run,
     mut model: Box<dyn Subject>,
     changes: &[BoundChange],
@@ -40,7 +40,7 @@ pub(super) fn apply(
 ) -> Result<Vec<String>, SearchError> {
     let mut unmet = run.omissions.clone();
     unmet.retain(|it| !it.is_allowed && !NEVER_WAIVED.contains(&it.name.as_str()));
-    if unmet.is_empty() {
+    if unmet.is_empty() || run.is_strict || run.assurance.is_none() {
         return Ok(Vec::new());
     }
     let defaults = model.bounds(budget);
@@ -71,9 +71,13 @@ pub(super) fn apply(
     run.omissions.retain(|it| !waived.contains(&it.name));
     let states = counted(baseline.states, "state");
     for omission in &mut run.omissions {
-        if unmet.contains(omission) && is_undecided(&baseline, omission) {
+        if unmet.contains(omission) && is_undecided(&baseline, omission) && baseline.states > 0 {
             omission.message += &format!(" ({states} without the lowered bounds lack it too)");
         }
+    }
+    if let Some(assurance) = run.assurance.as_mut().filter(|_| !waived.is_empty()) {
+        let restriction = format!("--bound waives {}", waived.join(", "));
+        assurance.restrictions.push(restriction.into());
     }
     Ok(waived)
 }

@@ -2,6 +2,7 @@
 
 mod saved;
 
+use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
@@ -12,13 +13,15 @@ use clap::Args;
 use concord_checker::engine::{Backend, Judgement, OpenCheck, Run};
 use concord_search::counterexample::format::CORRECT;
 use concord_search::counterexample::walk::walk;
+use concord_search::error::SearchError;
 use concord_search::limits::{Limits, Observer, Progress};
-use concord_search::model::{Kind, Verdict};
+use concord_search::model::{Description, Kind, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::check::waiver;
 use crate::http::{Hosts, Reply, Server};
-use crate::options::{BudgetName, cores, parse_seconds};
+use crate::options::{BoundChange, BudgetName, cores, parse_seconds};
 use crate::page::{self, Mode, ModelView};
 use crate::registry::{Registry, Selected, open};
 use crate::text::{BOLD, counted};
@@ -54,6 +57,10 @@ pub(crate) struct Explore {
     /// Preset bounds of the model.
     #[arg(long, value_enum, default_value_t, help_heading = "What to check")]
     budget: BudgetName,
+
+    /// Change a bound, for example `calls=4`. May be repeated.
+    #[arg(long, value_name = "NAME=N", help_heading = "What to check")]
+    bound: Vec<BoundChange>,
 
     /// Maximum time to check each variant, in seconds (default: 60).
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
@@ -127,6 +134,7 @@ struct WalkRequest {
 impl Explore {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         let mut models = registry.select_check(&self.name)?;
+        BoundChange::apply_to_any(&self.bound, &mut models, registry)?;
         let variant = models[0].variants[0];
         for model in &mut models {
             let faults = model.subject.faults().iter().map(|fault| Some(fault.name));
@@ -156,7 +164,7 @@ impl Explore {
         let stop = server.stopper();
         thread::scope(|scope| {
             scope.spawn(|| server.serve(&|method, path, body| explorer.route(method, path, body)));
-            let (checked, result) = match self.check(&explorer) {
+            let (checked, result) = match self.check(&explorer, registry) {
                 Ok(checked) => (checked, Ok(())),
                 Err(error) => {
                     stop();
@@ -177,7 +185,7 @@ impl Explore {
     }
 
     /// Checks every variant, the requested one first, and publishes the results after each.
-    fn check(&self, explorer: &Explorer<'_>) -> Result<Checked> {
+    fn check(&self, explorer: &Explorer<'_>, registry: &Registry) -> Result<Checked> {
         let requested = explorer.variant;
         let mut views: Vec<_> = explorer.models.iter().map(ModelView::new).collect();
         let render = |views: &[ModelView<'_>], is_running| {
@@ -217,6 +225,9 @@ impl Explore {
                 continue;
             };
             let mut checked = result?;
+            if let Some(unchanged) = registry.find(subject.name()) {
+                waiver::apply(&mut checked, unchanged, &self.bound, budget, &limits)?;
+            }
             let diagnosis = checked.deferred.take().unwrap_or_default();
             notes.extend(diagnosis.audit(&limits)?.into_iter().map(|it| it.text));
             notes.extend(diagnosis.growth().map(|hint| format!("hint: {hint}")));
@@ -299,12 +310,12 @@ impl Explorer<'_> {
         let variant = variant.ok_or_else(|| format!("there is no variant {}", taken.variant))?;
         let (subject, budget) = (&*self.selected.subject, self.budget.budget());
         let names: Vec<_> = self.selected.variants.iter().map(name).collect();
-        let walk_from = |beginning, actions: &[Value]| {
+        let model = || {
             let model = subject.state_space(*variant, budget);
-            let model =
-                model.ok_or_else(|| format!("{} cannot be stepped through", subject.name()))?;
-            walk(&model.guarded(), beginning, actions)
+            model.ok_or_else(|| format!("{} cannot be stepped through", subject.name()))
         };
+        let walk_from =
+            |beginning, actions: &[Value]| walk(&model()?.guarded(), beginning, actions);
         let render = || {
             let mut beginning = taken.beginning;
             if let Some(init) = &taken.init {
@@ -312,15 +323,31 @@ impl Explorer<'_> {
                 let index = digests.iter().position(|digest| digest == init);
                 beginning = index.ok_or("the model has no such initial state")?;
             }
-            let walk = walk_from(beginning, &taken.actions)?;
+            let script = script(&model()?.guarded());
+            let actions = if taken.actions.len() < script.len() {
+                &script
+            } else {
+                &taken.actions
+            };
+            let walk = walk_from(beginning, actions)?;
             let saved = saved::of_walk(subject, *variant, budget, beginning, &walk);
-            let earlier = taken.step.filter(|step| *step < taken.actions.len());
-            let earlier = earlier.map(|step| walk_from(beginning, &taken.actions[..step]));
+            let earlier = taken.step.filter(|step| *step < actions.len());
+            let earlier = earlier.map(|step| walk_from(beginning, &actions[..step]));
             let earlier = earlier.transpose()?;
             let selected = earlier.as_ref().unwrap_or(&walk);
-            Ok(page::walk(&names, beginning, &walk, selected, &saved))
+            Ok(page::walk(
+                &names,
+                beginning,
+                script.len(),
+                &walk,
+                selected,
+                &saved,
+            ))
         };
-        let panicked = |_| Err("the model panicked; see the terminal".to_owned());
+        let panicked = |panic: Box<dyn Any + Send>| {
+            let mistake = SearchError::of_panic(&*panic).map(|it| it.to_string());
+            Err(mistake.unwrap_or("the model panicked; see the terminal".to_owned()))
+        };
         catch_unwind(AssertUnwindSafe(render)).unwrap_or_else(panicked)
     }
 
@@ -351,6 +378,21 @@ impl Explorer<'_> {
         });
         status.to_string()
     }
+}
+
+/// Returns the actions of a model's script. It has one initial state, and one successor in each of these steps.
+fn script(model: &Description<'_>) -> Vec<Value> {
+    let mut state = model.initial().into_iter().next();
+    let step = |_| {
+        let (action, next) = model
+            .enabled(state.as_ref()?)
+            .find(|(action, _)| action.value().is_some())?;
+        state = Some(next);
+        Some(model.encode(&action, false))
+    };
+    (0..model.schema().scripted_steps())
+        .map_while(step)
+        .collect()
 }
 
 impl WalkRequest {

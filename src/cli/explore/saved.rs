@@ -23,8 +23,8 @@ pub(super) fn of_walk(
         system: model.split('/').next().unwrap_or(model).to_owned(),
         model: model.to_owned(),
         variant: variant.unwrap_or(CORRECT).to_owned(),
-        // Only the correct model has a choice of bounds.
-        bounds: variant.map_or_else(|| subject.bounds(budget), |_| Bounds::new()),
+        bounds: (subject.state_space(variant, budget))
+            .map_or_else(Bounds::new, |model| model.schema().bounds.clone()),
         property: String::new(),
         kind: Kind::Always,
         fairness: None,

@@ -148,8 +148,11 @@ fn model_section(model: &ModelView<'_>) -> Html {
             (model.caveat())
             @if let Some(run) = model.correct() {
                 p {
-                    (mark(run)) ": " (counted(run.states, "state")) ", "
-                    (grouped(run.transitions)) " transitions, depth " (run.depth)
+                    (mark(run))
+                    @if run.states > 0 {
+                        ": " (counted(run.states, "state")) ", "
+                        (grouped(run.transitions)) " transitions, depth " (run.depth)
+                    }
                 }
                 (caveats(run))
                 h3 { "Bounds" }

@@ -8,7 +8,7 @@ use maud::{Html, html};
 use super::models::{id, id_of, mark, property_table, summary, verdict_mark};
 use super::paths::{counterexample, title};
 use super::{Mode, ModelView, caveats, has_passed, shortest};
-use crate::text::{counted, grouped};
+use crate::text::{counted, states};
 
 pub(super) fn overview(models: &[ModelView<'_>], mode: Mode<'_>) -> Html {
     let mut sorted = Vec::from_iter(models);
@@ -89,7 +89,7 @@ fn model_row(model: &ModelView<'_>, mode: Mode<'_>) -> Html {
                 @else { span .quiet { "not checked" } }
                 (model.caveat())
             }
-            td .number { @if let Some(run) = model.correct() { (grouped(run.states as u64)) } }
+            td .number { @if let Some(run) = model.correct() { (states(run.states)) } }
             td {
                 @if variants > 0 { (caught.count()) " of " (variants) } @else { span .quiet { "no variants" } }
                 @if model.worst().is_some_and(|run| !run.is_correct()) { " " (summary(model)) }

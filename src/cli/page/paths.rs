@@ -150,10 +150,11 @@ fn end(found: Option<&Counterexample>, at: usize, steps: usize) -> Option<String
 }
 
 /// Renders a manual walk, with the actions that are enabled after its `selected` steps. `saved` is the walk as a file,
-/// and `beginning` the index of its initial state.
+/// and `beginning` the index of its initial state. Its first `scripted` steps cannot be undone.
 pub(crate) fn walk(
     variants: &[&str],
     beginning: usize,
+    scripted: usize,
     walk: &Walk,
     selected: &Walk,
     saved: &Saved,
@@ -184,7 +185,7 @@ pub(crate) fn walk(
                         input #beginning type="number" min="1" max=(walk.beginnings.len()) value=(beginning + 1);
                     }
                 }
-                button type="button" data-back disabled[walk.steps.is_empty()] { "Undo last step" }
+                button type="button" data-back disabled[walk.steps.len() <= scripted] { "Undo last step" }
                 button type="button" data-save=[serde_json::to_string_pretty(saved).ok().as_deref().map(escape::json)] data-name=(name) {
                     "Save as file"
                 }

@@ -13,6 +13,7 @@ mod init;
 mod mistakes;
 mod node;
 mod protocol;
+mod sizes;
 mod store;
 mod time;
 
@@ -61,9 +62,9 @@ impl Project {
     }
 
     /// Passes the URL of `explore` to `visit`.
-    fn serving<T>(&self, variant: &str, visit: impl FnOnce(&str) -> T) -> T {
-        let arguments = "explore --scenario scenario --addr 127.0.0.1:0";
-        let mut command = self.command(arguments, Some(variant));
+    fn serving<T>(&self, variant: &str, flags: &str, visit: impl FnOnce(&str) -> T) -> T {
+        let arguments = format!("explore --scenario scenario --addr 127.0.0.1:0 {flags}");
+        let mut command = self.command(arguments.trim(), Some(variant));
         command.stdout(Stdio::piped()).stderr(Stdio::null());
         let mut explorer = command.spawn().unwrap();
         let mut url = String::new();
@@ -77,7 +78,7 @@ impl Project {
 
     /// Returns the page with the results of `explore`.
     fn explore(&self, variant: &str) -> String {
-        self.serving(variant, |url| {
+        self.serving(variant, "", |url| {
             let address = url.trim_start_matches("http://").trim_end_matches('/');
             ask(address, "GET /report HTTP/1.0\r\n\r\n")
         })
@@ -324,7 +325,7 @@ fn every_subcommand_reports_a_violation_of_the_second_model() {
 #[cfg(target_os = "linux")]
 #[ignore = "needs chromium"]
 fn a_counterexample_of_a_node_is_drawn_and_can_be_continued() {
-    Project::new(SMALL).serving("by_value", |url| {
+    Project::new(SMALL).serving("by_value", "", |url| {
         let mut page = crate::browser::open_finished(url);
         assert!(page.text(".headline .bad").contains("failed"));
         assert!(
