@@ -82,6 +82,20 @@ fn ordered_stream_holds_on_a_connection_and_is_violated_on_fifo_messages() {
 }
 
 #[test]
+fn fault_between_two_segments_is_a_preemption() {
+    for (preemptions, verdict) in [(0, Verdict::Unreached), (1, Verdict::Reached)] {
+        let scenario = Scenario::without_faults().crashes(1);
+        let checked = sequence(Transport::Connection, scenario.preemptions(preemptions))
+            .sometimes("interrupted", |view| {
+                view[..] == [Some(vec![1]), None] && view.in_flight().len() == 2
+            })
+            .run();
+        assert_eq!(checked.verdict("interrupted"), verdict, "{checked}");
+        assert!(!checked.has_violation(), "{checked}");
+    }
+}
+
+#[test]
 fn arrows_of_segments_begin_at_the_step_that_wrote_them() {
     let nodes = sequence(Transport::Connection, Scenario::without_faults());
     let nodes = nodes.invariant("short", |views| {

@@ -19,8 +19,8 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const PHASES: u8 = 3;
-const SAFETY: [&str; 2] = ["assertions", "apart"];
-const LIVENESS: [&str; 4] = ["converges", "quiesces", "calls_return", "leaves"];
+pub(super) const SAFETY: [&str; 2] = ["assertions", "apart"];
+pub(super) const LIVENESS: [&str; 4] = ["converges", "quiesces", "calls_return", "leaves"];
 
 fn hash(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
@@ -37,7 +37,7 @@ struct Rules {
 
 /// A node whose reaction to each input is a pseudorandom function of its phase.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Random {
+pub(super) struct Random {
     phase: u8,
     sent: u8,
     open_call: Option<u32>,
@@ -131,9 +131,8 @@ impl Diagnostics for NoDiagnostics {
 
 type Bases = Arc<Mutex<BTreeSet<u64>>>;
 
-/// Returns the check of a random protocol and scenario, and the set in which it records the hash of each state
-/// without its budgets and past faults.
-fn random_check(seed: u64) -> (Check<Model>, Bases) {
+/// Returns a random protocol in a random scenario, which `change` can adjust.
+pub(super) fn random_nodes(seed: u64, change: impl FnOnce(Scenario) -> Scenario) -> Nodes<Random> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let has_durations = rng.random();
     let mut scenario = Scenario::without_faults()
@@ -151,17 +150,24 @@ fn random_check(seed: u64) -> (Check<Model>, Bases) {
     if has_durations && rng.random() {
         scenario = scenario.max_delay(Duration::from_millis(2));
     }
-    let nodes = Nodes::<Random>::cloned(scenario)
+    Nodes::<Random>::cloned(change(scenario))
         .config(Rules {
             seed,
             has_durations,
         })
         .invariant("apart", |views| views != [Some(2), Some(2)])
-        .eventually_always("leaves", |views| views[0] != Some(2));
-    let check = nodes
-        .check()
-        .method(Method::Search)
-        .diagnostics(Arc::new(NoDiagnostics));
+        .eventually_always("leaves", |views| views[0] != Some(2))
+}
+
+pub(super) fn search(nodes: Nodes<Random>) -> Check<Model> {
+    let check = nodes.check().method(Method::Search).threads(1);
+    check.diagnostics(Arc::new(NoDiagnostics))
+}
+
+/// Returns the check of a random protocol and scenario, and the set in which it records the hash of each state
+/// without its budgets and past faults.
+fn random_check(seed: u64) -> (Check<Model>, Bases) {
+    let check = search(random_nodes(seed, |scenario| scenario));
     let bases = Bases::default();
     let recorded = Arc::clone(&bases);
     let check = check.always("recorded", move |_, state| {
@@ -174,11 +180,11 @@ fn random_check(seed: u64) -> (Check<Model>, Bases) {
         recorded.lock().unwrap().insert(hash(base));
         true
     });
-    (check.reducible().threads(1), bases)
+    (check.reducible(), bases)
 }
 
 /// A predicate of the user can read the whole state, so it disables the reduction.
-fn unreduced(check: Check<Model>) -> Check<Model> {
+pub(super) fn unreduced(check: Check<Model>) -> Check<Model> {
     check.always("anything", |_, _| true)
 }
 
