@@ -985,13 +985,19 @@ impl ProtocolExtension<Self> for Adapter {
         if self.is_simplified {
             return Vec::new();
         }
+        // A merge hides a copy from a property that reads the messages, so its pass must be repeated too.
+        let counts_copies = self
+            .questions
+            .as_ref()
+            .is_some_and(|it| it.reads_messages())
+            && (self.scenario.fast_timers || self.table.has_durations());
         // Without merges, the messages of a periodic timer can pile up forever.
         let unmerged = Deepening {
             bound: UNMERGED,
             to: 1,
             max_states: MAX_PARTIAL_STATES,
             kinds: vec!["timer", "timeout"],
-            is_refinement: true,
+            is_refinement: !counts_copies,
         };
         // Drift multiplies the zones of periodic timers.
         let drift = Deepening {

@@ -252,7 +252,7 @@ impl<N: Node> Nodes<N> {
     /// built-in ones.
     ///
     /// In place of the scenario's faults and script, it searches without a fault and with each single one, for at most
-    /// 100,000 states each. If every order of steps is too much, it searches without preemptions. Walks then sample the
+    /// 100,000 states each. If every order of steps is too much, it searches with as many preemptions as fit. Walks then sample the
     /// combinations, with three of each fault or as many as the scenario has.
     ///
     /// # Panics

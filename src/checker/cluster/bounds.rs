@@ -1,6 +1,6 @@
 //! The bounds of a cluster: its size, its clients and its fault budgets.
 
-use concord_search::model::{self, Bound, Bounds, PREEMPTIONS, SCRIPT};
+use concord_search::model::{self, Bound, Bounds, PREEMPTIONS};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -364,11 +364,7 @@ impl<P: Protocol> Cluster<P> {
             printed.push((TIMER_MESSAGES, self.environment.timer_messages.into()));
         }
         printed.extend(self.preemptions.map(|count| (PREEMPTIONS, count.into())));
-        printed.extend(
-            self.script
-                .exists()
-                .then(|| (SCRIPT, self.script.len.into())),
-        );
+        printed.extend(self.script.printed_bounds());
         printed.extend(self.protocol.bounds());
         model::bounds::<Value>(printed)
     }

@@ -39,7 +39,7 @@ use concord_search::memo::Machine;
 use concord_search::model::logged::{Candidates, Request};
 use concord_search::model::{
     Bound, Bounds, Checkable, Claim, Deepening, Lane, Mark, ModelExtension, PREEMPTIONS, Predicate,
-    Restore, SCRIPT, Tabling, Wanted, withheld,
+    Restore, SCRIPT, Tabling, UNBOUNDED, Wanted, withheld,
 };
 use concord_search::omission::Omission;
 use concord_search::readable;
@@ -340,12 +340,13 @@ impl<P: Protocol> Checkable for Cluster<P> {
         if self.protocol.extension().has_default_order() {
             let preemptions = &mut self.preemptions;
             let set = |count: u64| {
-                *preemptions = Some(u8::try_from(count).map_err(|error| error.to_string())?);
+                let count = (count != UNBOUNDED)
+                    .then(|| u8::try_from(count))
+                    .transpose();
+                *preemptions = count.map_err(|error| error.to_string())?;
                 Ok(())
             };
             changeable.push((PREEMPTIONS, Bound::by(set)));
-        }
-        if self.script.exists() {
             changeable.push((SCRIPT, self.script.bound()));
         }
         changeable

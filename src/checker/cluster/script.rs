@@ -5,9 +5,12 @@
 use std::fmt::Write as _;
 use std::sync::OnceLock;
 
+use concord_search::counterexample::abbreviations::may_show;
+use concord_search::digest::digest;
 use concord_search::invalid::abort_check;
-use concord_search::model::Bound;
+use concord_search::model::{Bound, SCRIPT, SCRIPT_HASH};
 use concord_search::readable::visible;
+use serde_json::Value;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf};
@@ -42,8 +45,12 @@ impl<P: Protocol> Script<P> {
         }
     }
 
-    pub(super) fn exists(&self) -> bool {
-        !self.steps.is_empty()
+    pub(super) fn printed_bounds(&self) -> Vec<(&'static str, Value)> {
+        if self.steps.is_empty() {
+            return Vec::new();
+        }
+        let hash = digest(&self.steps);
+        vec![(SCRIPT, self.len.into()), (SCRIPT_HASH, hash.into())]
     }
 
     pub(super) fn is_used(&self) -> bool {
@@ -168,8 +175,13 @@ impl<P: Protocol> Cluster<P> {
         // Without these ranks, every delivery would be ambiguous, because a crash can cut it short.
         let rank = |action: &Action<P>| {
             let texts = [self.full_text(state, action), self.text(action)];
-            let is_named = texts.iter().any(|text| abbreviates(words, text));
-            is_named.then(|| (texts.iter().all(|text| text != words), !is_whole(action)))
+            let is_printed = texts.iter().any(|text| may_show(words, text));
+            // The end of such a text, such as `to a`, must not pass for the node of a whole step.
+            let may_omit = is_whole(action) || words.contains(", ");
+            let is_named =
+                is_printed || may_omit && texts.iter().any(|text| abbreviates(words, text));
+            let is_exact = texts.iter().any(|text| text == words);
+            is_named.then_some((!is_exact, !is_printed, !is_whole(action)))
         };
         let best = possible.iter().filter_map(rank).min();
         let matches = best.map(|_| Vec::from_iter(possible.iter().filter(|it| rank(it) == best)));

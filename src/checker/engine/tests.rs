@@ -128,7 +128,11 @@ fn run_within(
 }
 
 fn open_stages(model: &Description<'_>, budget: Budget) -> Vec<Stage> {
-    stages::check(Some((budget, OpenBound::of(model, &[]).unwrap())), None, false)
+    stages::check(
+        Some((budget, OpenBound::of(model, &[]).unwrap())),
+        None,
+        false,
+    )
 }
 
 /// A default extent that covers four operations.

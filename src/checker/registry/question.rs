@@ -121,16 +121,17 @@ impl Named {
     }
 
     fn objection(&self, budget: Budget, backend: &Backend) -> Option<String> {
+        // Another thread may have changed the bounds of a model that has variants, so they are not read here.
         let measures = self.properties.iter().any(|it| it.statement == QUANTITY);
-        if self.question.is_none() && !measures {
-            return None;
-        }
-        let bounds = self.bounds(budget);
-        let is_measuring = bounds.get(BELOW).is_some_and(|limit| *limit == 0);
-        if is_measuring && !matches!(backend, Backend::Memory) {
+        let limit = self.settings.bounds.iter().rfind(|(name, _)| name == BELOW);
+        if !matches!(backend, Backend::Memory) && measures && limit.is_none_or(|(_, to)| *to == 0) {
             return Some(NEEDS_MEMORY.to_owned());
         }
-        self.question.as_ref()?.shared.rules.objection(&bounds)
+        self.question
+            .as_ref()?
+            .shared
+            .rules
+            .objection(&self.bounds(budget))
     }
 
     /// Checks the correct model or a variant. Within a command, a model of a question is checked only once.

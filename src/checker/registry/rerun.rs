@@ -7,7 +7,7 @@ use concord_search::counterexample::walk::explain_found;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::limits::Limits;
-use concord_search::model::{Bounds, DEPTH, Description, NO_COMPARISONS, NO_DEADLOCK, PREEMPTIONS};
+use concord_search::model::{Bounds, DEPTH, Description, NO_COMPARISONS, NO_DEADLOCK};
 use concord_search::readable;
 
 use super::Budget;
@@ -195,8 +195,12 @@ impl Named {
             differing.retain(|name, value| bounds.get(name).is_some_and(|now| now != value));
             differing
         };
+        let first = sources[0].unwrap_or(&self.quick);
+        let schedule =
+            (first.configured(&self.settings).model.schema()).schedule_of(&found.bounds)?;
         let candidate = |source: &Source| {
             let mut settings = self.settings.clone();
+            settings.bounds.extend_from_slice(&schedule);
             // The property may have come from `--deadlock`.
             settings.deadlock |= found.property == NO_DEADLOCK
                 && self
@@ -208,7 +212,7 @@ impl Named {
                 .bounds
                 .extend(implied_bound(&found.bounds, &changes));
             // A model lists these bounds only once they are set, so they are not among the differences.
-            for name in [OVERTAKEN, NO_COMPARISONS, DEPTH, PREEMPTIONS] {
+            for name in [OVERTAKEN, NO_COMPARISONS, DEPTH] {
                 if let Some(count) = found.bounds.get(name).and_then(|it| it.as_u64()) {
                     settings.bounds.push((name.to_owned(), count));
                 }

@@ -52,6 +52,9 @@ pub(crate) trait Asked: Send + Sync {
     /// Returns how much the question with this name has read so far. Any other property reads only views.
     fn reach(&self, name: &str) -> Reach;
 
+    /// Returns whether any question has read the messages in flight.
+    fn reads_messages(&self) -> bool;
+
     /// Evaluates each question in an initial state, to learn what it reads.
     fn probe(&self, nodes: &Adapter, state: &State<Adapter>);
 
@@ -75,6 +78,7 @@ pub(crate) struct Questions<N: Node>(Vec<Tracked<N>>);
 struct Tracked<N: Node> {
     question: Question<View<N>>,
     reads_state: AtomicBool,
+    reads_messages: AtomicBool,
     reads_step: AtomicBool,
 }
 
@@ -83,6 +87,9 @@ impl<N: Node> Tracked<N> {
         let value = catch_panic(|| self.question.value(part, view));
         if view.reach() > Reach::Views && !self.reads_state.load(Relaxed) {
             self.reads_state.store(true, Relaxed);
+        }
+        if view.has_read_messages() && !self.reads_messages.load(Relaxed) {
+            self.reads_messages.store(true, Relaxed);
         }
         value
     }
@@ -97,6 +104,7 @@ impl<N: Node> Questions<N> {
         let tracked = questions.iter().map(|question| Tracked {
             question: question.clone(),
             reads_state: AtomicBool::new(false),
+            reads_messages: AtomicBool::new(false),
             reads_step: AtomicBool::new(false),
         });
         Questions(tracked.collect())
@@ -140,6 +148,10 @@ impl<N: Node> Asked for Questions<N> {
             Some(tracked) if tracked.reads_state.load(Relaxed) => Reach::State,
             _ => Reach::Views,
         }
+    }
+
+    fn reads_messages(&self) -> bool {
+        self.0.iter().any(|it| it.reads_messages.load(Relaxed))
     }
 
     fn probe(&self, nodes: &Adapter, state: &State<Adapter>) {

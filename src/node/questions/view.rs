@@ -222,6 +222,14 @@ impl<N: Node> View<N> {
         }
     }
 
+    pub(super) fn has_read_messages(&self) -> bool {
+        self.in_flight.get().is_some()
+            || self
+                .previous
+                .as_ref()
+                .is_some_and(|it| it.has_read_messages())
+    }
+
     pub(super) fn reach(&self) -> Reach {
         self.reach.get()
     }

@@ -135,7 +135,52 @@ impl Abbreviations {
     }
 }
 
+/// Returns whether some path could display the step `text` as `shown`.
+#[must_use]
+pub fn may_show(mut shown: &str, mut text: &str) -> bool {
+    while let Some((before, json, value, after)) = split_at_json(text) {
+        let strip = |shown| {
+            str::strip_prefix(shown, json)
+                .or_else(|| Message::new(json, &value).strip_short_form(shown))
+        };
+        let Some(rest) = shown.strip_prefix(before).and_then(strip) else {
+            return false;
+        };
+        shown = rest;
+        text = after;
+    }
+    shown == text
+}
+
 impl<'a> Message<'a> {
+    /// Returns the rest of a text that begins with one of this message's short forms.
+    fn strip_short_form<'t>(&self, shown: &'t str) -> Option<&'t str> {
+        let mut rest = shown.strip_prefix(&self.kind)?;
+        if self.kind.is_empty() || !self.fields.is_empty() {
+            rest = rest.trim_start().strip_prefix('{')?;
+            let mut has_all = true;
+            for (path, value) in &self.fields {
+                let name = if path.is_empty() {
+                    String::new()
+                } else {
+                    format!("{path}: ")
+                };
+                match rest
+                    .strip_prefix(&name)
+                    .and_then(|it| strip_value(it, value))
+                {
+                    Some(after) => rest = after.trim_start_matches(", "),
+                    None => has_all = false,
+                }
+            }
+            rest = rest.strip_prefix(if has_all { "}" } else { "…}" })?;
+        }
+        let number = rest.strip_prefix(" #");
+        Some(number.map_or(rest, |it| {
+            it.trim_start_matches(|it: char| it.is_ascii_digit())
+        }))
+    }
+
     fn new(text: &'a str, value: &Value) -> Self {
         let mut fields = Vec::new();
         let object = value.as_object();
@@ -190,6 +235,18 @@ impl<'a> Message<'a> {
             (kind, fields) => format!("{kind} {{{fields}}}"),
         }
     }
+}
+
+/// Returns the rest of a text that begins with a field's value, whole or [truncated](truncate_among).
+fn strip_value<'t>(shown: &'t str, value: &str) -> Option<&'t str> {
+    let is_end = |rest: &&str| rest.starts_with(", ") || rest.starts_with('}');
+    shown.strip_prefix(value).filter(is_end).or_else(|| {
+        let (start, rest) = shown.split_once('…')?;
+        let (part, rest) = rest.split_at(rest.find([',', '}'])?);
+        let is_cut =
+            value.chars().count() > MAX_VALUE && !start.is_empty() && value.starts_with(start);
+        (is_cut && value.contains(part.trim_end_matches('…'))).then_some(rest)
+    })
 }
 
 /// Returns a few paths that together tell all messages apart, and all paths at which any two differ.
@@ -347,6 +404,31 @@ mod tests {
         texts
             .map(|text| text.replace("deliver ", "").replace(" a -> b", ""))
             .collect()
+    }
+
+    #[test]
+    fn short_form_is_recognized_as_that_of_its_own_message_alone() {
+        let long = |end| format!("{}{end}", "x".repeat(60));
+        let messages = [
+            json!({"Prepare": 1}),
+            json!({"Prepare": 12}),
+            json!({"type": "ack"}),
+            json!({"type": "add", "delta": 1, "key": 2}),
+            json!({"type": "add", "delta": 2, "key": 1}),
+            json!({"type": "put", "name": long(0), "value": long(1), "other": long(2)}),
+            json!({"type": "put", "name": long(0), "value": long(3), "other": long(2)}),
+        ];
+        for (own, short) in messages.iter().zip(deliveries(&messages)) {
+            for message in &messages {
+                let [shown, text] =
+                    [short.clone(), message.to_string()].map(|it| format!("deliver {it} a -> b"));
+                assert_eq!(
+                    may_show(&shown, &text),
+                    message == own,
+                    "{shown} for {text}"
+                );
+            }
+        }
     }
 
     #[test]

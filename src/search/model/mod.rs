@@ -47,6 +47,6 @@ pub use presentation::RecordedAction;
 pub use property::withheld;
 pub use property::{COMPARISON_HINT, NO_COMPARISONS, PropertyInfo, is_comparison};
 pub use property::{Claim, FairKinds, Fairness, Goal, Kind, Predicate, Property, Verdict, safety};
-pub use schema::{DEPTH, PREEMPTIONS, SCRIPT, Schema};
+pub use schema::{DEPTH, PREEMPTIONS, SCRIPT, SCRIPT_HASH, Schema, UNBOUNDED};
 pub use stated::{Stated, claims};
 pub use typed::{SearchCode, Typed};

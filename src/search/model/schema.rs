@@ -25,6 +25,10 @@ pub const DEPTH: &str = "depth";
 pub const PREEMPTIONS: &str = "preemptions";
 /// The name of the bound on the steps of a script with which every execution of nodes begins.
 pub const SCRIPT: &str = "script";
+/// The name of the bound that identifies the text of that script.
+pub const SCRIPT_HASH: &str = "script_hash";
+/// The value that removes the bound [`PREEMPTIONS`] of nodes.
+pub const UNBOUNDED: u64 = u64::MAX;
 
 /// A model's name, property metadata and bounds, independent of its state and action types.
 #[derive(Default)]
@@ -67,11 +71,39 @@ pub struct Schema {
 }
 
 impl Schema {
-    /// Starts over with the model's name and declared bounds.
     /// Returns the number of steps with which a script begins every execution.
     pub fn scripted_steps(&self) -> usize {
         let steps = self.simulator.as_ref().and(self.bounds.get(SCRIPT));
         steps.and_then(|it| it.as_u64()).unwrap_or(0) as usize
+    }
+
+    /// Returns the bounds under which nodes can take the steps of a run with the bounds `saved`. A script or a bound on
+    /// preemptions that this run lacked could rule them out, which would look like a fix.
+    ///
+    /// # Errors
+    ///
+    /// If the run began with a script that the model no longer has.
+    pub fn schedule_of(&self, saved: &Bounds) -> Result<Vec<(String, u64)>, String> {
+        if !self
+            .simulator
+            .as_ref()
+            .is_some_and(|it| it.has_default_order())
+        {
+            return Ok(Vec::new());
+        }
+        let number = |name| saved.get(name).and_then(|it| it.as_u64());
+        let steps = number(SCRIPT).unwrap_or(0);
+        if steps > 0 && saved.get(SCRIPT_HASH) != self.bounds.get(SCRIPT_HASH) {
+            return Err(
+                "the counterexample begins with a script, which has since been changed or removed"
+                    .to_owned(),
+            );
+        }
+        let preemptions = number(PREEMPTIONS).unwrap_or(UNBOUNDED);
+        Ok(vec![
+            (SCRIPT.to_owned(), steps),
+            (PREEMPTIONS.to_owned(), preemptions),
+        ])
     }
 
     /// Returns the source of live executions, unless a script must precede them, which only the states can follow.
@@ -81,6 +113,7 @@ impl Schema {
             .filter(|_| self.scripted_steps() == 0)
     }
 
+    /// Starts over with the model's name and declared bounds.
     pub(super) fn reset(&mut self, name: &str, declared: Option<&dyn Declared>) {
         *self = Schema {
             name: name.to_owned(),

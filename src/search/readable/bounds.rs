@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::model::PREEMPTIONS;
+use crate::model::{PREEMPTIONS, SCRIPT_HASH};
 
 /// Returns bounds as `crashes=1 replicas=3`. Omits those that have their default value.
 #[must_use]
@@ -30,6 +30,7 @@ fn is_default(bound: &str, value: &Value) -> bool {
         ("timers", Value::String(timers)) => timers == "anytime",
         // Without this bound, there can be any number of preemptions.
         (PREEMPTIONS, _) => false,
+        (SCRIPT_HASH, _) => true,
         _ => *value == 0 || *value == false,
     }
 }

@@ -94,13 +94,12 @@ fn walks_that_keep_going_report_added_and_built_in_properties() {
 }
 
 #[test]
-fn walks_name_an_added_liveness_property_as_unchecked() {
-    let check = lossy_announcers().eventually("never", |_, _| false);
-    let text = check.simulate(Walks::mixed(1, 200)).to_string();
-    assert!(
-        text.contains("never: inconclusive, since no walk checks it"),
-        "{text}"
-    );
+fn walks_check_an_added_liveness_property() {
+    let check = Nodes::<Announcer>::cloned(Scenario::without_faults().calls(1)).check();
+    let walked = check
+        .eventually("never", |_, _| false)
+        .simulate(Walks::mixed(1, 20));
+    assert_eq!(walked.verdict("never"), Verdict::Violated, "{walked}");
 }
 
 #[test]
@@ -114,9 +113,7 @@ fn findings_name_the_methods_that_checked_each_property_at_full_size() {
     searched.assert_holds();
     assert_eq!(searched.checked_by("converges"), ["bfs", "simulation"]);
     assert_eq!(searched.checked_by("added"), ["bfs", "simulation"]);
-    assert_eq!(searched.checked_by("live"), ["bfs"]);
-    let text = searched.to_string();
-    assert!(text.contains("they do not check live"), "{text}");
+    assert_eq!(searched.checked_by("live"), ["bfs", "simulation"]);
 
     let bounded = Nodes::<Announcer>::cloned(Scenario::without_faults().calls(0));
     let proved = bounded.check().method(Method::Pairs).run();
@@ -138,7 +135,6 @@ fn walks_do_not_mistake_an_added_property_for_a_built_in_one_of_that_name() {
         .eventually("converges", |_, _| true)
         .simulate(Walks::mixed(1, 200));
     assert_eq!(walked.verdict("converges"), Verdict::Unknown, "{walked}");
-    assert!(walked.checked_by("converges").is_empty());
 }
 
 #[test]

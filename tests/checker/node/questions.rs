@@ -1,5 +1,7 @@
 //! The questions about nodes in Rust, and the parts of a state that they can read.
 
+use std::time::Duration;
+
 use concord_checker::engine::Walks;
 use concord_checker::registry::model;
 use concord_node::{Fault, Nodes, View};
@@ -106,10 +108,19 @@ fn predicate_that_reads_more_than_the_views_only_later_never_passes_by_mistake()
     let proved = nodes().check().method(Method::Pairs).run();
     assert_ne!(proved.verdict("in_order"), Holds, "{proved}");
     let walked = nodes().simulate(Walks::mixed(1, 50));
-    assert!(
-        walked.has_violation() || walked.checked_by("in_order").is_empty(),
-        "{walked}"
-    );
+    assert_eq!(walked.verdict("in_order"), Violated, "{walked}");
+}
+
+#[test]
+fn merged_copies_are_not_hidden_from_a_property_of_the_messages() {
+    let announce: Handler = |_, input, context| {
+        if let (Input::Start | Input::Timer(_), 0) = (input, context.node()) {
+            context.send(1, 0);
+            context.set_timer(0, Duration::from_millis(100));
+        }
+    };
+    let nodes = toys(calls([0, 0]), announce).always("few", |view| view.in_flight().len() < 5);
+    assert_eq!(nodes.run().verdict("few"), Violated);
 }
 
 #[test]

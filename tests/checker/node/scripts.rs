@@ -6,6 +6,7 @@ use concord_checker::Checked;
 use concord_checker::engine::Walks;
 use concord_checker::registry::model;
 use concord_node::{Model, Nodes, Scenario};
+use concord_search::counterexample::rerun::RerunVerdict;
 use concord_search::model::Verdict::{Reached, Violated};
 use fuzzer::{seed, sized};
 
@@ -152,4 +153,37 @@ fn walks_go_on_from_the_end_of_a_script() {
     let walked = nodes.simulate(Walks::new(1, 20, 3));
     assert!(!walked.has_violation(), "{walked}");
     assert_eq!(walked.verdict("three"), Reached, "{walked}");
+}
+
+#[test]
+fn rerun_takes_no_change_of_the_schedule_for_a_fix() {
+    let check = |scenario| {
+        let nodes = toys(scenario, COUNTER);
+        nodes
+            .always("in_order", |view| {
+                view[1] != Some(2) || view.in_flight().is_empty()
+            })
+            .check()
+    };
+    let scenario = || calls([2, 0]);
+    let verdict = |found: &Checked<Model>, scenario| {
+        check(scenario)
+            .rerun(found.counterexample("in_order").unwrap())
+            .verdict
+    };
+    let found = check(scenario()).run();
+    for changed in [
+        scenario().preemptions(0),
+        scenario().script([CALL, "deliver a -> b"]),
+    ] {
+        assert_eq!(verdict(&found, changed), RerunVerdict::Confirmed);
+    }
+    let found = check(scenario().script([CALL, CALL])).run();
+    assert_eq!(
+        verdict(&found, scenario().script([CALL, CALL])),
+        RerunVerdict::Confirmed
+    );
+    for changed in [scenario(), scenario().script([CALL, "deliver a -> b"])] {
+        assert_eq!(verdict(&found, changed), RerunVerdict::Unusable);
+    }
 }

@@ -924,11 +924,10 @@ fn added_invariant_keeps_the_results_of_a_sample_on_live_nodes() {
 }
 
 #[test]
-fn sample_is_inconclusive_if_live_nodes_cannot_check_a_property() {
+fn sample_checks_a_property_that_live_nodes_cannot() {
     let check = || nodes(cluster(2).calls(1), announces).check();
     sample(check(), 10, "check", 0);
-    let text = sample(check().eventually("added", |_, _| false), 10, "check", 3);
-    assert!(text.contains("they do not check added"), "{text}");
+    sample(check().eventually("added", |_, _| false), 10, "check", 1);
 }
 
 #[test]

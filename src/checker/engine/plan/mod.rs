@@ -360,7 +360,9 @@ impl<'a> Execution<'a, '_, '_> {
             Task::SampleUnfinished if may_widen || may_search && self.has_used_extent() => {
                 self.sample_unfinished(deadline)
             }
-            Task::WalkStates if may_walk => self.walk(self.batch(deadline), Walker::States),
+            Task::WalkStates if may_walk && stages::needs_state_walks(self.models.any()) => {
+                self.walk(self.batch(deadline), Walker::States)
+            }
             Task::WalkLive { .. } if self.models.any().schema().live_simulator().is_none() => {}
             // A search without walks has nothing to report about them.
             Task::WalkLive { .. } if self.plan.walks.count == 0 && self.searched.is_some() => {}

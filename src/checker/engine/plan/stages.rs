@@ -202,8 +202,13 @@ pub(crate) fn simulation(model: &Description<'_>, timeout: Option<Duration>) -> 
     }
     // The walks through the states come first, and must leave time for those on live replicas.
     let half = timeout.map(|timeout| timeout / 2);
-    let states = needs_state_walks(model).then(|| Task::WalkStates.until(half));
-    states.into_iter().chain(live_walks()).collect()
+    let [live] = live_walks();
+    if needs_state_walks(model) {
+        vec![Task::WalkStates.until(half), live]
+    } else {
+        // The live walks can show that a property reads more than they have.
+        vec![live, Task::WalkStates.until(None)]
+    }
 }
 
 /// Returns whether the model has no live replicas, or a property that they cannot evaluate.

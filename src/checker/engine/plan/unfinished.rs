@@ -44,7 +44,6 @@ impl<'a> Execution<'a, '_, '_> {
         changes.retain(|(name, _)| *name != PREEMPTIONS);
         let model = self.models.any();
         let work = model.schema().live_simulator().map(|it| it.work());
-        let needs_state_walks = needs_state_walks(model);
         // A check without a bound on its workload has a stage of live walks, which the user may have turned off.
         if let Some(work) = work.filter(|_| self.plan.work.is_none() && self.walked.is_none()) {
             let batch = Batch {
@@ -55,7 +54,9 @@ impl<'a> Execution<'a, '_, '_> {
             self.walk(batch, Walker::Live(None));
             self.probe_by_walks(batch);
         }
-        if needs_state_walks && !self.walked.as_ref().is_some_and(Findings::is_final) {
+        if needs_state_walks(self.models.any())
+            && !self.walked.as_ref().is_some_and(Findings::is_final)
+        {
             self.sample_states(steps, changes, deadline);
         }
     }
@@ -91,7 +92,8 @@ impl<'a> Execution<'a, '_, '_> {
     pub(super) fn report_unfinished(&self, findings: &mut Findings) {
         let unfinished = self.unfinished(findings);
         let has_walks = findings.run.sampled.as_ref().is_some_and(|it| it.walks > 0);
-        if has_walks && findings.run.complete && !findings.is_final() && !unfinished.is_empty() {
+        let is_replaced = has_walks || self.preemptions.is_some();
+        if is_replaced && findings.run.complete && !findings.is_final() && !unfinished.is_empty() {
             findings.run.unfinished_search = Some(text(&unfinished));
         }
     }

@@ -6,7 +6,7 @@
 use concord_search::diagnostics::Diagnosis;
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Observer, Progress, Stop};
-use concord_search::model::{Description, Kind, Verdict};
+use concord_search::model::{Description, Kind, PropertyInfo, Verdict};
 use concord_search::omission::Omission;
 use concord_search::pool::ThreadPool;
 use concord_search::properties::Expectation;
@@ -34,7 +34,8 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
     let live = model.schema().live_simulator();
     let is_alone = live.is_none();
     let mut goals = model.properties.iter().filter(|it| it.kind.is_liveness());
-    let settles = goals.any(|goal| live.is_none_or(|it| !it.checks(goal.doc.name)));
+    let lacks = |goal: &PropertyInfo| live.is_some_and(|it| !it.checks(goal.doc.name));
+    let settles = model.has_liveness && (is_alone || goals.any(lacks));
     let mut walks = ModelWalks {
         model,
         job: plan.search.job,

@@ -9,7 +9,7 @@ use concord_search::readable::counted;
 use concord_search::restriction::Restriction;
 use stateright::Model;
 
-use super::{FaultRow, FaultTable, SearchedCluster, Tolerance};
+use super::{FaultRow, FaultTable, INCONCLUSIVE, SearchedCluster, Tolerance};
 use crate::Checked;
 use crate::engine::{Run, Strategy};
 
@@ -153,12 +153,28 @@ impl<F: Copy + PartialEq, T: Tested<Fault = F>> Explorer<'_, T> {
                     break;
                 };
                 let Some(nodes) = &mut nodes else {
+                    if preemptions.is_some() {
+                        self.raise_preemptions(fault, &mut open);
+                    }
                     return;
                 };
                 *nodes += 1;
                 if states * GROWTH > self.max_states {
                     break;
                 }
+            }
+        }
+    }
+
+    /// Searches a cluster of a fixed size with ever more preemptions, while that fits.
+    fn raise_preemptions(&mut self, fault: Option<F>, open: &mut Vec<&'static str>) {
+        for count in 1..=u8::MAX.into() {
+            let cluster = Cluster {
+                nodes: None,
+                preemptions: Some(count),
+            };
+            if open.is_empty() || self.search_cluster(fault, cluster, open).is_none() {
+                return;
             }
         }
     }
@@ -184,6 +200,7 @@ impl<F: Copy + PartialEq, T: Tested<Fault = F>> Explorer<'_, T> {
             nodes: SIZES.into_iter().find_map(bound).unwrap_or(1),
             preemptions: bound(PREEMPTIONS),
             states: run.states,
+            is_raised: cluster.preemptions > Some(0),
         };
         open.retain(|name| {
             if let Some(saved) = trial.counterexample(name) {
@@ -231,7 +248,9 @@ impl<F: Copy + PartialEq, T: Tested<Fault = F>> Explorer<'_, T> {
                     let row = self.row(name, &faults);
                     match doubt(name, &trial.run) {
                         None => row.walks = trial.run.coverage.walks,
-                        Some(why) => row.note = Some(format!("the walks are inconclusive: {why}")),
+                        Some(why) => {
+                            row.note = Some(format!("the walks are {INCONCLUSIVE}: {why}"))
+                        }
                     }
                     sampled.push((name, faults.clone()));
                 }
@@ -283,11 +302,11 @@ impl<F> FaultRow<F> {
                 self.verdict = Verdict::Holds;
                 self.note = None;
                 self.searched
-                    .retain(|it| it.preemptions != cluster.preemptions);
+                    .retain(|it| it.preemptions != cluster.preemptions && !cluster.is_raised);
                 self.searched.push(cluster);
             }
             Some(why) if self.searched.is_empty() => {
-                self.note = Some(format!("the search is inconclusive: {why}"))
+                self.note = Some(format!("the search is {INCONCLUSIVE}: {why}"))
             }
             Some(_) => {}
         }
@@ -378,6 +397,13 @@ fn doubt(name: &str, run: &Run) -> Option<String> {
         })
     }) {
         return Some(why.clone());
+    }
+    if run
+        .properties
+        .iter()
+        .any(|it| it.name == name && it.checked_by.is_empty())
+    {
+        return Some("nothing has checked it".to_owned());
     }
     let is_other =
         |omission: &str| omission.starts_with("vacuous:") && omission != format!("vacuous:{name}");

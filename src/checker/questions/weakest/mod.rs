@@ -12,6 +12,9 @@ use serde::Serialize;
 
 pub use self::explorer::{Cluster, Tested, Trial};
 
+/// The word in the note of a row whose check has decided nothing.
+const INCONCLUSIVE: &str = "inconclusive";
+
 /// The faults of the type `F` that break each of your properties.
 ///
 /// It displays as a table, and serializes with the names of its fields.
@@ -49,7 +52,7 @@ pub struct FaultRow<F> {
     pub faults: Vec<F>,
     /// It is `Holds` only after a complete search, and `Unknown` after walks alone.
     pub verdict: Verdict,
-    /// The largest complete searches in which the property holds: one with the model's preemptions, and one without.
+    /// The largest complete searches in which the property holds: one with the model's preemptions, and one with fewer.
     pub searched: Vec<SearchedCluster>,
     /// The number of walks with exactly these faults that have found no violation.
     pub walks: u64,
@@ -69,6 +72,9 @@ pub struct SearchedCluster {
     pub preemptions: Option<u64>,
     /// The number of states.
     pub states: usize,
+    /// Whether the table has chosen a positive number of preemptions, which its bounds therefore do not show.
+    #[serde(skip)]
+    is_raised: bool,
 }
 
 impl<F> Tolerance<F> {
@@ -94,10 +100,12 @@ impl<F: Debug> FaultRow<F> {
             ));
         }
         let clusters = Vec::from_iter(self.searched.iter().map(|it| {
-            let order = if it.preemptions == Some(0) {
-                " in one order"
-            } else {
-                ""
+            let order = match it.preemptions {
+                Some(0) => " in one order".to_owned(),
+                Some(count) if it.is_raised => {
+                    format!(" with {}", counted(count as usize, "preemption"))
+                }
+                _ => String::new(),
             };
             format!("{}{order}", counted(it.nodes as usize, "node"))
         }));
@@ -140,7 +148,17 @@ impl<F: Debug> Display for FaultTable<F> {
             }
             let minimal = Vec::from_iter(property.minimal().map(FaultRow::label));
             if minimal.is_empty() {
-                writeln!(f, "  no set of faults was found to break it")?;
+                let is_open = |row: &FaultRow<F>| {
+                    row.note
+                        .as_ref()
+                        .is_some_and(|it| it.contains(INCONCLUSIVE))
+                };
+                let doubt = if property.rows.iter().any(is_open) {
+                    ", but some checks are inconclusive"
+                } else {
+                    ""
+                };
+                writeln!(f, "  no set of faults was found to break it{doubt}")?;
             } else {
                 writeln!(f, "  broken by: {}", minimal.join("; or "))?;
             }

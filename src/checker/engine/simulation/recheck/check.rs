@@ -7,7 +7,7 @@ use concord_search::counterexample::format::Counterexample;
 use concord_search::counterexample::rerun::{self, Rerun};
 use concord_search::diagnostics::Diagnosis;
 use concord_search::limits::Limits;
-use concord_search::model::{DEPTH, Description, DynModel, Options, PREEMPTIONS, Settings};
+use concord_search::model::{DEPTH, Description, DynModel, Options, Settings};
 use concord_search::simulator::REVERSED_IDS;
 
 use super::{Rechecker, has_search_left, recheck};
@@ -28,15 +28,17 @@ pub(crate) fn rerun(
     automatic.extend(OpenBound::of(&model, &[]).map(|it| it.name));
     automatic.extend([OVERTAKEN, REVERSED_IDS]);
     let mut settings = Settings::default();
+    match model.schema().schedule_of(&recorded.bounds) {
+        Ok(bounds) => settings.bounds = bounds,
+        Err(why) => return Rerun::unusable(why),
+    }
     let mut larger = Vec::new();
     for (name, saved) in &recorded.bounds {
         let current = model.schema().bounds.get(name).and_then(|it| it.as_u64());
         let Some(saved) = saved.as_u64().filter(|saved| Some(*saved) != current) else {
             continue;
         };
-        if automatic.contains(&name.as_str())
-            || [DEPTH, PREEMPTIONS].contains(&name.as_str()) && current.is_none()
-        {
+        if automatic.contains(&name.as_str()) || name == DEPTH && current.is_none() {
             settings.bounds.push((name.clone(), saved));
         } else if current.is_some_and(|current| current < saved) {
             larger.push((name.clone(), saved));
