@@ -36,6 +36,8 @@ use crate::{Model, Scenario, paths};
 const MAX_FIRINGS: usize = 50;
 /// The maximum number of states of a search with drift or without merges that follows the first one.
 const MAX_PARTIAL_STATES: usize = 200_000;
+/// The same for a search that looks for copies of messages. It may be one chain of ever larger states, and walks follow it.
+const MAX_COPYING_STATES: usize = 500;
 /// The name of the only crash point within a step: after the state is saved, and before any message is sent.
 const CRASH_POINT: &str = "crash_write";
 
@@ -290,6 +292,14 @@ impl Adapter {
                 && !scenario.delays_timeouts()
                 && scenario.timing().max_delay.is_none()
                 && scenario.max_firings(step.node, name).is_none()
+    }
+
+    /// Returns whether any step so far has sent a retransmission, which the search may have merged.
+    fn has_retransmitted(&self) -> bool {
+        let memo = self.table.memo();
+        memo.reactions.iter().any(|(step, reaction)| {
+            self.repeats(step) && reaction.after == step.before && !reaction.answer.sends.is_empty()
+        })
     }
 
     /// Returns whether a timer has fired as often as the scenario allows.
@@ -986,16 +996,17 @@ impl ProtocolExtension<Self> for Adapter {
             return Vec::new();
         }
         // A merge hides a copy from a property that reads the messages, so its pass must be repeated too.
-        let counts_copies = self
-            .questions
-            .as_ref()
-            .is_some_and(|it| it.reads_messages())
-            && (self.scenario.fast_timers || self.table.has_durations());
+        let counts_copies =
+            self.questions.iter().any(|it| it.reads_messages()) && self.has_retransmitted();
         // Without merges, the messages of a periodic timer can pile up forever.
         let unmerged = Deepening {
             bound: UNMERGED,
             to: 1,
-            max_states: MAX_PARTIAL_STATES,
+            max_states: if counts_copies {
+                MAX_COPYING_STATES
+            } else {
+                MAX_PARTIAL_STATES
+            },
             kinds: vec!["timer", "timeout"],
             is_refinement: !counts_copies,
         };

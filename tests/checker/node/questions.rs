@@ -119,8 +119,13 @@ fn merged_copies_are_not_hidden_from_a_property_of_the_messages() {
             context.set_timer(0, Duration::from_millis(100));
         }
     };
-    let nodes = toys(calls([0, 0]), announce).always("few", |view| view.in_flight().len() < 5);
-    assert_eq!(nodes.run().verdict("few"), Violated);
+    let below = |limit: usize| {
+        let nodes = toys(calls([0, 0]), announce);
+        nodes.always("few", move |view| view.in_flight().len() < limit)
+    };
+    assert_eq!(below(5).run().verdict("few"), Violated);
+    let checked = below(usize::MAX).run();
+    assert!(checked.holds() && checked.is_sampled(), "{checked}");
 }
 
 #[test]
