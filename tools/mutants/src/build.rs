@@ -323,7 +323,8 @@ fn rendered(errors: &[&Message]) -> String {
 }
 
 /// Returns the mutant that caused a compile error: the innermost one around the first span that is inside a mutant, or
-/// else the last one before a span, such as a removed assignment.
+/// else one within a span, such as a literal that is no constant any more, or else the last one before a span, such as a
+/// removed assignment.
 fn blame(error: &Message, written: &BTreeMap<PathBuf, Written>) -> Option<usize> {
     let mut spans: Vec<_> = error.spans.iter().collect();
     spans.sort_by_key(|span| !span.is_primary);
@@ -334,6 +335,14 @@ fn blame(error: &Message, written: &BTreeMap<PathBuf, Written>) -> Option<usize>
             .filter(|(_, region)| region.start <= span.byte_start && span.byte_end <= region.end);
         around.min_by_key(|(_, region)| region.len())
     });
+    let within = || {
+        spans.iter().rev().find_map(|span| {
+            let regions = &written.get(&span.file_name)?.regions;
+            regions
+                .iter()
+                .find(|(_, region)| span.byte_start <= region.start && region.end <= span.byte_end)
+        })
+    };
     let before = || {
         spans.iter().find_map(|span| {
             let regions = &written.get(&span.file_name)?.regions;
@@ -343,7 +352,10 @@ fn blame(error: &Message, written: &BTreeMap<PathBuf, Written>) -> Option<usize>
             before.max_by_key(|(_, region)| region.end)
         })
     };
-    around.or_else(before).map(|(number, _)| *number)
+    around
+        .or_else(within)
+        .or_else(before)
+        .map(|(number, _)| *number)
 }
 
 /// Returns the executables that cargo built, by target name.
@@ -414,6 +426,7 @@ mod tests {
             Some(0),
             "one that it points to"
         );
+        assert_eq!(blamed(&[(55, 75)]), Some(2), "one within it");
         assert_eq!(blamed(&[(55, 58)]), Some(0), "the last before it");
         assert_eq!(blamed(&[(2, 3)]), None, "there is none before the first");
     }
