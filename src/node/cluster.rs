@@ -36,7 +36,8 @@ use crate::{Model, Scenario, paths};
 const MAX_FIRINGS: usize = 50;
 /// The maximum number of states of a search with drift or without merges that follows the first one.
 const MAX_PARTIAL_STATES: usize = 200_000;
-/// The same for a search that looks for copies of messages. It may be one chain of ever larger states, and walks follow it.
+/// The maximum number of states of the search without merges, if a property reads the messages in flight. It is small
+/// because the copies of a heartbeat make each state larger than the last. Walks continue that search.
 const MAX_COPYING_STATES: usize = 500;
 /// The name of the only crash point within a step: after the state is saved, and before any message is sent.
 const CRASH_POINT: &str = "crash_write";

@@ -390,7 +390,8 @@ impl Node {
 
     /// Lists the counters in pages, as a client's scan does, also while other clients fill the cache.
     pub(super) fn try_scan(&self) -> Outcome {
-        let (mut calm, mut busy) = (self.spare_copy(), self.spare_copy());
+        let mut calm = self.spare_copy();
+        let mut busy = self.spare_copy();
         let mut new = (0..2 * self.deployment.keys).map(|number| format!("{NEW}{number}"));
         let outdated = Cursor::Cached(EARLIER, 0..0);
         let scans = [
@@ -417,7 +418,8 @@ pub(super) fn try_large_transaction() -> Outcome {
     process.staging.begin_transaction();
     count_each(&mut process, requested).expect(RUNS);
     process.staging.end_transaction(true);
-    let (mut writer, mut totals) = (process.staging.live().writer(), Vec::new());
+    let mut writer = process.staging.live().writer();
+    let mut totals = Vec::new();
     written.iter().for_each(|path| _ = writer.increment(path));
     process.staging.live().flush().counted(&mut totals);
     process.commit(&totals, CommitMode::Synced).expect(RUNS);

@@ -182,7 +182,8 @@ impl Store {
         }
         let mut reference = Records::of(before);
         let mut expected = Vec::new();
-        let (mut new, mut again) = (0, 0);
+        let mut new = 0;
+        let mut again = 0;
         let is_pulled = mode == Mode::Sync;
         for version in chunks
             .chunk_by(|one, next| is_pulled && (one.address, one.data) == (next.address, next.data))

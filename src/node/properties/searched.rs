@@ -245,7 +245,8 @@ impl Observation for Searched<'_> {
     }
 
     fn evaluate(&self, evaluation: Evaluation) -> Option<String> {
-        let (nodes, name) = (&self.model.protocol, evaluation.name);
+        let nodes = &self.model.protocol;
+        let name = evaluation.name;
         let reads_more = || {
             nodes
                 .questions

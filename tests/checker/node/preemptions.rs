@@ -57,7 +57,8 @@ fn enough_preemptions_give_the_verdicts_of_the_full_search_and_fewer_add_no_viol
             let report = || format!("case {case}:\n{full}\n{bounded}");
             assert_eq!(bounded.error(), None, "{}", report());
             for name in &names {
-                let (expected, found) = (full.verdict(name), bounded.verdict(name));
+                let expected = full.verdict(name);
+                let found = bounded.verdict(name);
                 let is_liveness = LIVENESS.contains(name);
                 if is_liveness && [expected, found].contains(&Unknown) {
                     // A search gives up on a property if its first cycle exists only because of a bound.

@@ -252,7 +252,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     /// Returns whether the schedule of the loaded state allows an action, and adds the views that decide this to `reads`.
     fn allows(&mut self, action: &Action<P>, reads: &mut Vec<u8>, machine: &mut Machine) -> bool {
         add_read(reads, View::FREEDOM);
-        let (cluster, state) = (self.cluster, &self.loaded.state);
+        let cluster = self.cluster;
+        let state = &self.loaded.state;
         match cluster.role(state, action) {
             Some(Role::Scripted) => action == cluster.scripted_action(state),
             Some(role) if state.schedule.preemptions == 0 => {
@@ -413,7 +414,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     fn crashes(&mut self, number: u32, machine: &mut Machine) -> (u32, Vec<u8>) {
         let event = self.event(number);
         let step = event.step.as_ref().expect("only steps are cut short");
-        let (cluster, state) = (self.cluster, &self.loaded.state);
+        let cluster = self.cluster;
+        let state = &self.loaded.state;
         // The move determines its own node, so a copy that records no reads replaces it.
         let before = Host::clone(&event.before).unwatched();
         let (interruptions, mut reads) =
@@ -423,7 +425,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             let action = interruption.of(event.action.clone());
             if self.allows(&action, &mut reads, machine) {
                 let change = cluster.cut_short(&event.before, &event.action, step, &interruption);
-                let (cause, step) = (event.action.clone(), Some(Rc::clone(step)));
+                let cause = event.action.clone();
+                let step = Some(Rc::clone(step));
                 list.push(Entry::Move(self.add(
                     &action,
                     cause,
@@ -482,7 +485,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     /// Evaluates the property predicates in `bits`, and returns their values and the views that they read. If a
     /// predicate reads a state part for the first time, regroups the predicates and returns `None`.
     fn holds(&mut self, bits: u64, machine: &mut Machine) -> Option<(u64, Vec<u8>)> {
-        let (cluster, state) = (self.cluster, &self.loaded.state);
+        let cluster = self.cluster;
+        let state = &self.loaded.state;
         let notes_reads = cluster.protocol.claims_note_reads();
         let mut all = Reads::NONE;
         let values = evaluate(bits, &mut self.footprints, &mut |bit| {

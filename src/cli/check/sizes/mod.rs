@@ -104,7 +104,8 @@ impl Check {
         for job in &jobs {
             let ended = process::run(job, &console.interrupt)?;
             if self.verbose || !self.quiet && ended.code != exit::HOLDS {
-                let (name, size) = (job.name(), self.size_of(job));
+                let name = job.name();
+                let size = self.size_of(job);
                 let report = format!("{BOLD}{name} {size}{BOLD:#}\n{}", ended.report);
                 self.print_beside_table(&report, console)?;
             }
